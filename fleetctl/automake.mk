@@ -58,6 +58,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/dashboard/proxy.c fleetctl/dashboard/proxy.h \
 	fleetctl/dashboard/reply.c fleetctl/dashboard/reply.h \
 	fleetctl/dashboard/routes.c fleetctl/dashboard/routes.h \
+	fleetctl/dashboard/series.c fleetctl/dashboard/series.h \
 	fleetctl/dashboard/server.c fleetctl/dashboard/server.h \
 	fleetctl/dashboard/site.c fleetctl/dashboard/site.h \
 	fleetctl/dashboard/upstream.c fleetctl/dashboard/upstream.h \

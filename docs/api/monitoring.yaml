@@ -26,6 +26,10 @@ paths:
           description: If no event matches, waits this long for one; at most 60000. With stale, the request does not wait.
         - {name: since, in: query, schema: {$ref: Time}}
         - {name: until, in: query, schema: {$ref: Time}}
+        - name: routine
+          in: query
+          schema: {type: string, enum: ["no"]}
+          description: Leaves out the events of add-ons and of fleetctl run that have the severity info, except problem.ended and stream.opened.
         - {name: severity, in: query, schema: {type: string}, description: "This severity or a higher one, or a range such as info..warning."}
         - {name: unit, in: query, schema: {$ref: Strings}, description: "A name, a template or a pattern."}
         - {name: kind, in: query, schema: {$ref: Strings}, description: "A name, a pattern, or the part before the dot."}

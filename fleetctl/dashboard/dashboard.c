@@ -170,6 +170,7 @@ static int listen_and_serve(const struct dashboard *dashboard, struct settings *
 static int run(struct ctl *ctl, struct settings *settings, struct err *err)
 {
     _cleanup_(dashboard_upstream_freep) struct dashboard_upstream *upstream = NULL;
+    _cleanup_(dashboard_series_freep) struct dashboard_series *series = NULL;
     _cleanup_(dashboard_login_freep) struct dashboard_login *login = NULL;
     _cleanup_(freep) char *endpoint = utf8_plain(ctl_api_where(ctl->api), SIZE_MAX);
     int r = catch_signals(err);
@@ -178,6 +179,8 @@ static int run(struct ctl *ctl, struct settings *settings, struct err *err)
         r = dashboard_upstream_new(&ctl->options, stop_fd, &upstream, err);
     if (r == 0)
         r = dashboard_upstream_check(upstream, err);
+    if (r == 0)
+        r = dashboard_series_new(&ctl->options, stop_fd, &series, err);
     if (r == 0 && settings->site.socket == NULL)
         r = dashboard_login_new(&login, err);
     if (r < 0)
@@ -185,6 +188,7 @@ static int run(struct ctl *ctl, struct settings *settings, struct err *err)
     return listen_and_serve(&(struct dashboard){.site = &settings->site,
                                                 .login = login,
                                                 .upstream = upstream,
+                                                .series = series,
                                                 .allows_changes = ctl->options.dashboard.allow_changes,
                                                 .endpoint = endpoint},
                             settings, err);

@@ -25,8 +25,8 @@ static bool is_json(const char *type)
 
 static bool needs_key(const struct dashboard *dashboard, const struct dashboard_request *request)
 {
-    return dashboard->login != NULL &&
-           (streq(request->path, "/session") || str_has_prefix(request->path, API_PREFIX));
+    return dashboard->login != NULL && (streq(request->path, "/session") || streq(request->path, "/series") ||
+                                        str_has_prefix(request->path, API_PREFIX));
 }
 
 struct dashboard_reply dashboard_admit(const struct dashboard *dashboard,
@@ -159,6 +159,8 @@ struct dashboard_reply dashboard_answer(const struct dashboard *dashboard,
         return dashboard_refuse(400, DASHBOARD_BAD_REQUEST, "the body is not a JSON object");
     if (str_has_prefix(request->path, API_PREFIX))
         return pass(dashboard, request, body);
+    if (streq(request->path, "/series") && is_post(request))
+        return dashboard_series_ask(dashboard->series, body);
     if (streq(request->path, "/login") && is_post(request) && dashboard->login != NULL)
         return log_in(dashboard, body);
     if (streq(request->path, "/session") && streq(request->method, "GET"))

@@ -8,6 +8,7 @@
 #include "fleetctl/dashboard/files.h"
 #include "fleetctl/dashboard/login.h"
 #include "fleetctl/dashboard/reply.h"
+#include "fleetctl/dashboard/series.h"
 #include "fleetctl/dashboard/site.h"
 #include "fleetctl/dashboard/upstream.h"
 
@@ -18,6 +19,7 @@ struct dashboard {
     const struct dashboard_site *site;
     struct dashboard_login *login; /* NULL: the user's proxy has its own login. */
     struct dashboard_upstream *upstream;
+    struct dashboard_series *series;
     bool allows_changes;
     const char *endpoint; /* For people. */
 };

@@ -250,7 +250,7 @@ def test_every_screen_is_accessible_and_fits_a_phone(cluster: Cluster) -> None:
         tab.evaluate(AXE.read_text())
         for address in ("", "units", *tabs, "units/mailer.service", "units/search.service", f"units/{odd}?tab=journal",
                         "units/none.service", "machines?group=disk", f"machines/{cluster.where(ODD_NAME)[0].machine_id}",
-                        "jobs", "services", "events", "units/web@.service"):
+                        "charts", "jobs", "services", "events", "units/web@.service"):
             tab.visit(f"#/{address}")
             faults += faults_of(tab, address)
         tab.click("button", "Scale")

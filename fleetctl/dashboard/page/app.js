@@ -8,6 +8,7 @@ import { Live } from "./core/live.js";
 import { currentRoute, takeToken } from "./core/route.js";
 import { focusMain, frame, gate } from "./parts/frame.js";
 import { openSearch } from "./parts/search.js";
+import { chartsScreen } from "./screens/charts.js";
 import { eventsScreen } from "./screens/events.js";
 import { jobsScreen } from "./screens/jobs.js";
 import { machineScreen } from "./screens/machine.js";
@@ -34,6 +35,7 @@ function chooseScreen(context) {
   switch (section) {
     case "units": return name ? unitScreen(context) : unitsScreen(context);
     case "machines": return name ? machineScreen(context) : machinesScreen(context);
+    case "charts": return chartsScreen(context);
     case "jobs": return jobsScreen();
     case "services": return servicesScreen();
     case "events": return eventsScreen(context);

@@ -88,7 +88,8 @@ export interface Application {
   wanted: number;
   active: number;
   instances: StateCount[];
-  urls: { url: string; certificate: string; reason?: string }[];
+  addOn?: string;
+  urls: { url: string; service: string; certificate: string; reason?: string }[];
   notices?: { topic: string; state: string; text: string; lastGood: number }[];
 }
 
@@ -302,4 +303,50 @@ export interface Plan {
   unreserved: { overfilled: Placed[] };
   /** From the overview, for their host names. */
   machines: Machine[];
+}
+
+/** What charts are about. Without an application or a machine: the whole cluster. */
+export interface Scope {
+  application?: Application;
+  /** Only for the whole cluster. */
+  hasProxies?: boolean;
+  machineID?: string;
+}
+
+export interface Period {
+  from: number;
+  to: number;
+  step: number;
+  /** Such as "day" for the last day; "": a fixed period. */
+  range: string;
+}
+
+/** An item of a result of Prometheus. */
+export interface Series {
+  metric: Record<string, string>;
+  values?: [number, string][];
+  value?: [number, string];
+}
+
+export interface ChartLine {
+  name: string;
+  href?: string;
+  /** By the end of their step. */
+  values: Map<number, number>;
+  peak: number;
+}
+
+export interface Chart {
+  title: string;
+  caption: string;
+  /** The axis reaches 'least' or more, and ends near a power of 'base'. */
+  scale: { least: number; base: number; format(value: number): string };
+  /** The highest peak first. */
+  lines: ChartLine[];
+  total?: number;
+}
+
+export interface Mark extends ClusterEvent {
+  tone: Tone;
+  text: string;
 }

@@ -4,12 +4,16 @@
 #include "fleetd/api/events/filter.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/labels.h"
 #include "raftstore/registry/applications.h"
 #include "units/name.h"
+
+#define HEX4     "[0-9a-f][0-9a-f][0-9a-f][0-9a-f]"
+#define RUN_JOBS "run-" HEX4 HEX4 "[.@]*" /* They are soon destroyed, so only their names remain. */
 
 static int read_values(const struct api_request *request, const char *key, struct strlist *values,
                        struct err *err)
@@ -77,6 +81,7 @@ int event_filter_read(const struct api_request *request, struct event_filter *fi
 {
     int r = read_values(request, "unit", &filter->units, err);
 
+    filter->hides_routine = streq(api_query(request, "routine"), "no");
     if (r >= 0)
         r = read_values(request, "machineID", &filter->machine_ids, err);
     if (r >= 0)
@@ -150,6 +155,25 @@ static bool matches_user(const struct strlist *users, const char *user)
     return users->count == 0;
 }
 
+static bool is_of_addon(const struct registry *registry, const char *name)
+{
+    const struct registry_unit *unit = name[0] != '\0' ? registry_application_member(registry, name) : NULL;
+
+    return unit != NULL && unit->requirements->addon.name != NULL;
+}
+
+/* Whether the event tells of no trouble and no shell, and is about an add-on or a job of "fleetctl run". */
+static bool is_routine(const struct registry *registry, const struct registry_event *event)
+{
+    const char *caller = str_has_prefix(event->user, "unit ") ? event->user + strlen("unit ") : "";
+    _cleanup_(freep) char *name = xstrndup(caller, strcspn(caller, " "));
+
+    return event->severity == SEVERITY_INFO && event->kind != EVENT_PROBLEM_ENDED &&
+           event->kind != EVENT_STREAM_OPENED &&
+           (is_of_addon(registry, event->unit[0] != '\0' ? event->unit : name) ||
+            fnmatch(RUN_JOBS, event->unit, 0) == 0);
+}
+
 bool event_filter_matches(const struct event_filter *filter, const struct registry *registry,
                           const struct registry_event *event)
 {
@@ -157,5 +181,6 @@ bool event_filter_matches(const struct event_filter *filter, const struct regist
            event->severity <= filter->most && event->wall_ms >= filter->since_wall_ms &&
            event->wall_ms <= filter->until_wall_ms &&
            (filter->machine_ids.count == 0 || strlist_has(&filter->machine_ids, event->machine_id)) &&
-           matches_user(&filter->users, event->user) && matches_unit(filter, registry, event->unit);
+           matches_user(&filter->users, event->user) && matches_unit(filter, registry, event->unit) &&
+           !(filter->hides_routine && is_routine(registry, event));
 }

@@ -11,6 +11,7 @@
 struct event_filter {
     struct strlist units, machine_ids, users;
     bool kinds[EVENT_KIND_COUNT];
+    bool hides_routine;
     enum severity least, most;
     uint64_t since_wall_ms, until_wall_ms;
     struct selector labels;

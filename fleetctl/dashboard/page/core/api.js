@@ -2,7 +2,7 @@
 // Requests to "fleetctl dashboard", which passes them on to the cluster. All addresses are relative, because a proxy
 // may serve the page below a path.
 
-/** @import { Params, Session } from "../types.js" */
+/** @import { Params, Series, Session } from "../types.js" */
 
 const KEY_ITEM = "fleet-key";
 const TIMEOUT_MS = 20000;
@@ -87,6 +87,17 @@ export function get(path, params, signal) {
  */
 export function post(path, body, signal) {
   return request(`fleet/v1/${path}`, body, signal);
+}
+
+/**
+ * @param {object[]} queries  For each, the parameters of Prometheus' query or query_range.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Series[][]>}
+ */
+export async function querySeries(queries, signal) {
+  const { results, error } = await request("series", { queries }, signal);
+  if (error) throw new ApiError(502, error);
+  return results;
 }
 
 /**

@@ -3,7 +3,7 @@
 import { h } from "../core/dom.js";
 import { relativeTime } from "../core/format.js";
 import { href } from "../core/route.js";
-import { detail } from "./basics.js";
+import { commaList, detail, note } from "./basics.js";
 import { badge, stateBar, withError, withoutIdle } from "./states.js";
 
 /** @type {Record<string, Tone>} */
@@ -34,6 +34,20 @@ export function noticeList({ notices = [] }) {
     text && state === "good" ? `${topic}: ${text}` : `${topic}${lastGood ? ` ${relativeTime(lastGood)}` : ""}`,
     state !== "good" && h("span.tag", { "data-tone": state === "error" ? "bad" : "warn" }, state),
   ]));
+}
+
+/**
+ * Whether it is an add-on that needs no attention.
+ * @param {Application} application
+ */
+export function isQuietAddOn({ addOn, state, notices = [] }) {
+  return Boolean(addOn) && TONES[state] === "good" && notices.every((notice) => notice.state === "good");
+}
+
+/** @param {Application[]} addOns */
+export function addOnLine(addOns) {
+  return addOns.length > 0 && note(h("span.kind", { "data-tone": "good" }, "Healthy add-ons:"), " ",
+    commaList(addOns.map(({ id, name }) => applicationLink({ application: name, applicationID: id }))));
 }
 
 /** @param {Application[]} applications */

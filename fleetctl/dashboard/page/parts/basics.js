@@ -124,7 +124,7 @@ export function unitLink(name) {
  */
 export function machineLink({ machineID, hostname }, overview) {
   const name = hostname || overview?.machines?.find(({ id }) => id === machineID)?.hostname;
-  return machineID && h("a.name", { href: href("machines", machineID) }, name || machineID.slice(0, 8));
+  return machineID && h("a.name.host", { href: href("machines", machineID) }, name || machineID.slice(0, 8));
 }
 
 /**

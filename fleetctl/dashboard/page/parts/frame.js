@@ -16,6 +16,7 @@ const SECTIONS = /** @type {const} */ ([
   ["", "Overview", "overview"],
   ["units", "Units", "units"],
   ["machines", "Machines", "machines"],
+  ["charts", "Charts", "charts"],
   ["jobs", "Jobs", "jobs"],
   ["services", "Services", "services"],
   ["events", "Events", "events"],

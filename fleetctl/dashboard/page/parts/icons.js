@@ -9,6 +9,7 @@ const PATHS = {
   overview: "M3 12h4l3-7l4 14l3-7h4",
   units: "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z",
   machines: "M4 4h16v7H4zM4 13h16v7H4zM8 7.5h.01M8 16.5h.01",
+  charts: "M4 4v16h16M8 15l4-6 3 3 5-6",
   jobs: `${CIRCLE}M12 7v5l3 2`,
   services: `${CIRCLE}M3 12h18M12 3c-5 5-5 13 0 18c5-5 5-13 0-18`,
   events: "M9 6h11M9 12h11M9 18h11M4.5 6h.01M4.5 12h.01M4.5 18h.01",

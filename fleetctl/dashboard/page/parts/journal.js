@@ -9,10 +9,13 @@ import { waitMs } from "../core/live.js";
 import { empty, note } from "./basics.js";
 
 const UNITS_MAX = 128;
+const PATTERN = /[*/]$/;
 export const WARNINGS_AND_WORSE = 0b11111;
 
 // eslint-disable-next-line no-control-regex -- A terminal would act on these; the page drops them.
 const CONTROLS = /\u001b\[[0-?]*[ -/]*[@-~]|[\u0000-\u0008\u000b-\u001f\u007f\u202a-\u202e\u2066-\u2069]/g;
+// HAProxy's frame around the line of a slow request (examples/publish/bin/configure).
+const SLOW_REQUEST = /^\[debug\] slow: type=str <(.*)>$/;
 const PODMAN_EVENT = /^\d{4}-\d\d-\d\d [\d:.]+ [+-]\d{4} \S+ (m=\S+ )?(container|image|pod|volume|network|secret|system) /;
 
 /** @typedef {{number: number, time: string, source: string, isOwn: boolean, priority: number, text: string}} Line */
@@ -51,6 +54,7 @@ export class Journal {
   hasPodman = false;
 
   #name;
+  #isMany;
   #size;
   #search;
   #count = 0;
@@ -58,12 +62,14 @@ export class Journal {
   #position = {};
 
   /**
-   * @param {string} name  A template stands for its instances.
+   * @param {string} name  A template stands for its instances. It may be a pattern, or an application's "ID/".
    * @param {number} size  Older lines are dropped.
-   * @param {{lines: number, priorities?: number, pattern?: string, run?: number}} search  As in POST /journals.
+   * @param {{lines: number, priorities?: number, pattern?: string, run?: number, sinceUsec?: number, untilUsec?: number,
+   *   machineID?: string}} search  As in POST /journals.
    */
   constructor(name, size, search) {
     this.#name = name;
+    this.#isMany = isTemplate(name) || PATTERN.test(name);
     this.#size = size;
     this.#search = search;
   }
@@ -71,15 +77,17 @@ export class Journal {
   /**
    * Reads the last lines or, after the first call, the new ones.
    * @param {AbortSignal} signal
-   * @param {Instance[]} [instances]  Those of a template. The leader adds the ones that start later.
+   * @param {Pick<Instance, "name">[]} [instances]  Those of a template or pattern. The leader adds the ones that start later.
    */
   async read(signal, instances = []) {
     const { cursor, askedUsec, followed } = this.#position;
-    const units = followed?.length ? followed : [...new Set([...instances.map(({ name }) => name), this.#name])];
-    const follow = isTemplate(this.#name) ? [this.#name.replace("@.", "@*.")] : [];
+    const own = PATTERN.test(this.#name) ? [] : [this.#name];
+    const units = followed?.length ? followed : [...new Set([...instances.map(({ name }) => name), ...own])];
+    const follow = this.#isMany ? [this.#name.replace("@.", "@*.")] : [];
+    const { machineID, ...search } = this.#search;
     /** @type {JournalPage} */
-    const page = await post(`journals${queryString({ past: "yes", followSinceUsec: askedUsec })}`,
-      { ...this.#search, units: units.slice(0, UNITS_MAX), follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
+    const page = await post(`journals${queryString({ past: "yes", followSinceUsec: askedUsec, machineID })}`,
+      { ...search, units: units.slice(0, UNITS_MAX), follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
     this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec, followed: page.followed };
     const entries = (page.entries ?? []).filter((entry) => this.showsPodman || !isPodmanEvent(entry));
     this.hasPodman ||= page.entries?.some(isPodmanEvent) ?? false;
@@ -100,14 +108,14 @@ export class Journal {
     const machine = page.machines?.find(({ machineID }) => machineID === entry._MACHINE_ID);
     const unit = fieldText(entry._SYSTEMD_UNIT);
     const isOwn = unit !== "init.scope";
-    const program = isOwn && isTemplate(this.#name) ? unit.replace(/\.\w+$/, "") : fieldText(entry.SYSLOG_IDENTIFIER);
+    const program = isOwn && this.#isMany ? unit.replace(/\.\w+$/, "") : fieldText(entry.SYSLOG_IDENTIFIER);
     return {
       number: this.#count++,
       time: stamp(Number(entry.__REALTIME_TIMESTAMP) / 1000),
       source: `${machine?.hostname ?? fieldText(entry._HOSTNAME)} ${program}`.replace(CONTROLS, ""),
       isOwn,
       priority: Number(entry.PRIORITY ?? 6),
-      text: messageOf(entry),
+      text: messageOf(entry).replace(SLOW_REQUEST, "slow: $1"),
     };
   }
 }

@@ -51,7 +51,7 @@ function mirrorTable({ mirrors = [], nextPageToken }) {
   return [
     table([...mirrors].sort((a, b) => rank(a) - rank(b)).slice(0, ROWS_MAX), ({ unit }) => unit, [
       { title: "Unit", cell: ({ unit }) => unitLink(unit) },
-      { title: "Home", cell: ({ home, homeID }) => machineLink({ machineID: homeID, hostname: home }) },
+      { title: "Home", class: "tight", cell: ({ home, homeID }) => machineLink({ machineID: homeID, hostname: home }) },
       { title: "Mirror", cell: copyCell },
       { title: "If the home is lost", cell: costCell },
     ]),

@@ -34,7 +34,8 @@ function eventTable(events) {
  */
 export function eventsScreen({ route }) {
   const { unit = "", ...query } = pickParams(route, "unit", "kind", "severity", "machineID", "until");
-  const events = eventsResource({ ...query, unit: /^[^.*?[]+$/.test(unit) ? `*${unit}*` : unit, last: PAGE_SIZE });
+  const routine = unit || query.kind || route.params.get("routine") ? "" : "no";
+  const events = eventsResource({ ...query, routine, unit: /^[^.*?[]+$/.test(unit) ? `*${unit}*` : unit, last: PAGE_SIZE });
   /** @type {[string, string][]} */
   const kinds = KINDS.map((kind) => [kind, `${kind}.*`]);
   return {
@@ -51,6 +52,8 @@ export function eventsScreen({ route }) {
             choiceFilter(route, "machineID", "Machine", [["", "All machines"], ...hosts]),
             choiceFilter(route, "kind", "Kind", [["", "All kinds"], ...kinds]),
             choiceFilter(route, "severity", "Severity", SEVERITIES),
+            !unit && !query.kind &&
+              choiceFilter(route, "routine", "Routine of add-ons", [["", "Without routine"], ["yes", "With routine"]]),
             choiceFilter(route, "repeats", "Repeats", [["", "Repeats folded"], ["all", "Every event"]]),
           ],
         }),

@@ -9,6 +9,7 @@ import { card, empty, emptyCard, facts, heading, loaded, table, unitLink } from 
 import { gauges, machineBadges, machineTags, usageResource } from "../parts/capacity.js";
 import { machineChanges } from "../parts/changes.js";
 import { pager } from "../parts/filters.js";
+import { pastOf } from "../parts/past.js";
 import { eventsResource, timeline } from "../parts/timeline.js";
 import { unitTable } from "../parts/unit-table.js";
 import { lossResource, lossView } from "../parts/what-if.js";
@@ -48,16 +49,22 @@ function dataSizes(usage) {
  * @param {Context} context
  * @returns {Screen}
  */
-export function machineScreen({ route, session }) {
+export function machineScreen(context) {
+  const { route, session } = context;
   const machineID = route.name;
   const usage = usageResource({ machineID });
   const loss = lossResource(machineID);
-  const events = eventsResource({ machineID, last: 8 });
+  const events = eventsResource({ machineID, last: 8, routine: "no" });
+  const past = pastOf(context, () => ({ machineID }));
   const above = h("a", { href: href("machines") }, "Machines");
   return {
     query: { machineID, list: ["machines", "units"], offset: route.params.get("offset") ?? "" },
-    resources: ({ machines: [machine] = [] }) => [events, usage, ...(machine && machine.state !== "lost" ? [loss] : [])],
-    view({ machines: [machine] = [], units = [], matching }) {
+    resources(overview) {
+      const [machine] = overview.machines ?? [];
+      return [events, usage, ...(machine && machine.state !== "lost" ? [loss] : []), ...(machine ? past.resources(overview) : [])];
+    },
+    view(overview) {
+      const { machines: [machine] = [], units = [], matching } = overview;
       const eventsCard = card("Events", timeline(events), h("a", { href: href("events", "", { machineID }) }, "All events"));
       if (!machine) return [heading(machineID, { above }), emptyCard("The cluster has no such machine."), eventsCard];
       const measured = usage.value?.get(machineID);
@@ -74,6 +81,7 @@ export function machineScreen({ route, session }) {
             loaded(usage, () => [largestUnits(measured), dataSizes(measured)]),
           ]),
           machine.state !== "lost" && card("What if it is lost?", loaded(loss, (plan) => lossView(plan, machine)))),
+        past.view(overview),
         card("Units", [units.length > 0 ? unitTable(units) : empty("No units."), pager(route, units.length, matching)]),
         eventsCard,
       ];

@@ -8,7 +8,7 @@ import { h } from "../core/dom.js";
 import { count } from "../core/format.js";
 import { Resource } from "../core/resource.js";
 import { href } from "../core/route.js";
-import { applicationList } from "../parts/applications.js";
+import { addOnLine, applicationList, isQuietAddOn } from "../parts/applications.js";
 import { card, command, loaded, machineLink, note } from "../parts/basics.js";
 import { machineBadges, machineTags } from "../parts/capacity.js";
 import { icon } from "../parts/icons.js";
@@ -96,12 +96,15 @@ function machineItem(machine) {
 
 /** @param {Overview} overview */
 function applicationsCard({ applications = [], applicationCount = 0 }) {
-  const more = applicationCount - APPLICATIONS_SHOWN;
+  const quiet = applications.filter(isQuietAddOn);
+  const more = applicationCount - quiet.length - APPLICATIONS_SHOWN;
   // The server sorts by the states of the units, but a URL can degrade an application, too.
-  const sorted = [...applications].sort((a, b) => Number(b.state === "degraded") - Number(a.state === "degraded"));
+  const sorted = applications.filter((one) => !quiet.includes(one)).sort((a, b) =>
+    Number(b.state === "degraded") - Number(a.state === "degraded") || Number(Boolean(a.addOn)) - Number(Boolean(b.addOn)));
   return applications.length > 0 && card("Applications", [
     applicationList(sorted.slice(0, APPLICATIONS_SHOWN)),
     more > 0 && note(`${more} more: `, command("fleetctl list-applications")),
+    addOnLine(quiet),
   ], h("a", { href: href("units") }, "All units"));
 }
 
@@ -124,7 +127,7 @@ function rebootsCard(reboots) {
 
 /** @returns {Screen} */
 export function overviewScreen() {
-  const events = eventsResource({ last: EVENTS_READ });
+  const events = eventsResource({ last: EVENTS_READ, routine: "no" });
   const lastErrors = lastErrorsResource();
   const mirrors = mirrorsResource();
   /** @type {Resource<Reboots>} */

@@ -4,9 +4,10 @@
 /** @import { Context, Overview, Screen } from "../types.js" */
 import { h } from "../core/dom.js";
 import { href, hrefWith, pickParams } from "../core/route.js";
-import { applicationBadge, noticeList, urlList } from "../parts/applications.js";
+import { applicationBadge, isQuietAddOn, noticeList, urlList } from "../parts/applications.js";
 import { detail, empty, heading } from "../parts/basics.js";
 import { pager, textFilter } from "../parts/filters.js";
+import { pastOf } from "../parts/past.js";
 import { toneOf } from "../parts/states.js";
 import { unitTable } from "../parts/unit-table.js";
 
@@ -27,13 +28,20 @@ function stateChips(chosen, { unitStates, unitCount }) {
  * @param {Context} context
  * @returns {Screen}
  */
-export function unitsScreen({ route }) {
+export function unitsScreen(context) {
+  const { route } = context;
   const query = pickParams(route, "pattern", "label", "state", "applicationID", "offset");
+  const applicationOf = (/** @type {Overview} */ { applications }) => applications?.find(({ id }) => id === query.applicationID);
+  const past = pastOf(context, (overview) => ({ application: applicationOf(overview) }));
   return {
     query: { ...query, list: "units" },
+    resources: (overview) => (applicationOf(overview) ? past.resources(overview) : []),
     view(overview) {
       const { units = [], matching, active, wanted } = overview;
-      const application = overview.applications?.find(({ id }) => id === query.applicationID);
+      const application = applicationOf(overview);
+      const quiet = new Set(overview.applications?.filter(isQuietAddOn).map(({ id }) => id));
+      const teamFirst = [...units].sort((a, b) =>
+        Number(quiet.has(a.applicationID ?? "")) - Number(quiet.has(b.applicationID ?? "")));
       const isFiltered = Object.values(query).some(Boolean);
       return [
         heading(application?.name ?? "Units", {
@@ -48,8 +56,10 @@ export function unitsScreen({ route }) {
         }),
         stateChips(query.state ?? "", overview),
         h("div.card", {},
-          units.length > 0 ? unitTable(units) : empty(isFiltered ? "No unit matches these filters." : "The cluster has no units."),
+          units.length > 0 ? unitTable(teamFirst) :
+            empty(isFiltered ? "No unit matches these filters." : "The cluster has no units."),
           pager(route, units.length, matching)),
+        application && past.view(overview),
       ];
     },
   };
