@@ -19,7 +19,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-checkout tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
-	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
+	tests/fuzz/fuzz-build tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer
 else
@@ -34,6 +34,7 @@ tests_fuzz_libfuzz_a_SOURCES = \
 	tests/fuzz/snapshot.c tests/fuzz/snapshot.h
 tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
 tests_fuzz_fuzz_checkout_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
+tests_fuzz_fuzz_build_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_compose_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_dashboard_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_upgrade_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)

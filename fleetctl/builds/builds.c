@@ -164,16 +164,15 @@ static int run_builder(const struct target *t, struct build *build, const char *
                        t->recipe->unset_secret);
     print_error("Building %s for %s with %s", t->recipe->name, platform, build->program);
     r = builder_build(build, t->recipe, &options, t->err);
-    if (r < 0)
-        return r;
-    builder_prune(build, t->stored->value ?: "");
+    if (r == 0)
+        builder_prune(build, t->stored->value ?: "");
     recipe_list_dotenvs(t->recipe, builder_is_podman(build), &dotenvs);
     for (size_t i = 0; i < dotenvs.count; i++)
         print_once(t, true,
                    xasprintf("the build can copy %s into the image, which every user of its machines can "
                              "read: add %s to .dockerignore",
                              dotenvs.items[i], local_file_name(dotenvs.items[i])));
-    return 0;
+    return r;
 }
 
 static bool has_id(const struct stored_image *stored, const char *id)
@@ -279,6 +278,7 @@ static int read_build_file(struct local_file *unit, const char *name, struct rec
         return err_set(err, -EINVAL,
                        "a unit with ReleasedBy= is not built: name an image in a registry in ImageTag= of %s",
                        name);
+    print_error("%s is not built, because %s has ReleasedBy=", name, unit->path);
     set_image(unit->file, ret->tags.items[0]);
     return 1;
 }

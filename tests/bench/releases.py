@@ -6,28 +6,34 @@ root, and Quadlet for containers and archives: on Debian 12, run it by "tests/la
 from __future__ import annotations
 
 import argparse
+import contextlib
 import random
+import re
 import shlex
 import sys
+import time
 from pathlib import Path
 
 LAB = Path(__file__).resolve().parent.parent / "lab"
 sys.path[1:1] = [str(LAB), str(LAB / "harness")]
 
-from containers import Image, give_podman, inside, podman, write_quadlet  # type: ignore[import]  # noqa: E402
+from containers import Image, inside, podman, write_quadlet  # type: ignore[import]  # noqa: E402
 from files import MB, timed  # noqa: E402
 from fleet import Cluster  # type: ignore[import]  # noqa: E402
 from lab import Lab, exit_on_signals  # type: ignore[import]  # noqa: E402
+from test_builds import Site, prepare, sent_bytes  # type: ignore[import]  # noqa: E402
 from test_ci import Shop  # type: ignore[import]  # noqa: E402
 from test_container_speed import compare, enable_quadlet  # type: ignore[import]  # noqa: E402
-from test_release_costs import WEB, release  # type: ignore[import]  # noqa: E402
+from test_release_costs import WEB, received, release  # type: ignore[import]  # noqa: E402
 from testing import NotHere  # type: ignore[import]  # noqa: E402
 
-ROWS = ("container", "archive", "watch", "release")
+ROWS = ("container", "archive", "podman", "docker", "watch", "release")
 START_RATIO = 1.2
 RELEASE_RATIO = 1.2
 WATCH_S = 10
 SENT_MAX = 5 * MB
+UNCHANGED_EXTRA_S = 1
+CLIENT_MAX_MB = 100
 
 
 def container(cluster: Cluster, tag: str, digest: str) -> bool:
@@ -62,6 +68,48 @@ def archive(cluster: Cluster, tag: str, size_mb: int) -> bool:
         print(f"       the {version} archive of {size_mb} MB, with a new layer of 1 MB: {sizes[0] / MB:.1f} MB to the cluster, "
               f"{max(sizes[1:]) / MB:.1f} MB to a host at most")
     return bool(max(sizes) <= SENT_MAX)
+
+
+def first_release_mb(site: Site) -> float:
+    """The peak memory of fleetctl itself, without the builder."""
+    peak_kb, caller = 0, site.caller
+    caller.run(["systemd-run", "--unit=first", "-pRuntimeMaxSec=20min", "-EHOME=/root", *site.command("apply")])
+    status = caller.root / f"proc/{caller.main_pid('first.service')}/status"
+    with contextlib.suppress(OSError):
+        while found := re.search(r"VmHWM:\s*(\d+)", status.read_text()):
+            peak_kb = int(found[1])
+            time.sleep(0.2)
+    assert peak_kb > 0 and site.page() == "one", caller.journal("first.service")
+    return peak_kb / 1024
+
+
+def built(cluster: Cluster, base: str, builder: str, size_mb: int) -> bool:
+    """The floor of a release is the builder alone, one start and the watch."""
+    site = Site(cluster, base, builder, f"by-{builder}", size_mb)
+    site.container(f"UpdateWatchSec={WATCH_S}s")
+    caller, memory_mb = site.caller, first_release_mb(site)
+    build = (f"BUILDAH_FORMAT=docker {builder} build --network=host -t floor -f {site.directory}/src/Containerfile "
+             f"{site.directory}/src")
+    apply = shlex.join(site.command("apply")) + " 2>/root/said"
+    timed(caller, f"sync -f /var/lib/containers; {build}")
+    cached_s, unchanged_s = (min(timed(caller, script) for _ in range(2)) for script in (build, apply))
+    site.write("src/page", "floor\n")
+    image = podman(site.home(), "inspect", "--format={{.Image}}", f"systemd-{site.name}")
+    floor_s = (WATCH_S + timed(caller, f"{build}; {builder} save floor >/var/tmp/floor.tar")
+               + timed(site.home(), f"podman run --rm {image} true"))
+    caller.run(["rm", "/var/tmp/floor.tar"])
+    site.write("src/page", "two\n")
+    before = [received(host) for host in cluster.hosts]
+    took_s = timed(caller, apply)
+    sizes = [sent_bytes(caller.read("/root/said")), max(received(host) - old for host, old in zip(cluster.hosts, before))]
+    assert site.page() == "two"
+    cluster.ctl(caller, "destroy", site.unit)
+    print(f"       {builder}, a new image of {size_mb} MB: {memory_mb:.1f} MB in fleetctl\n"
+          f"       {builder}, no change: {unchanged_s:.2f} s; the cached build {cached_s:.2f} s\n"
+          f"       {builder}, one changed line: {took_s:.1f} s; the build, the save, the start and the watch {floor_s:.1f} s; "
+          f"{took_s / floor_s:.2f} times as long; {sizes[0] / 1024:.0f} KB to the cluster, {sizes[1] / 1024:.0f} KB to a host")
+    return bool(memory_mb < CLIENT_MAX_MB and unchanged_s <= cached_s + UNCHANGED_EXTRA_S
+                and took_s <= RELEASE_RATIO * floor_s and max(sizes) <= MB)
 
 
 def watch(cluster: Cluster) -> bool:
@@ -102,6 +150,7 @@ def main() -> int:
     parser.add_argument("--build", type=Path, required=True)
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
     parser.add_argument("--size", type=int, default=200, help="of the archive, in MB (default: 200)")
+    parser.add_argument("--image-size", type=int, default=500, help="of the built image, in MB (default: 500)")
     options = parser.parse_args()
     exit_on_signals()
     missed, others = [], [row for row in options.rows if row != "release"]
@@ -112,9 +161,10 @@ def main() -> int:
             cluster.wait_voters(3)
             rows = {"watch": lambda: watch(cluster)}
             if set(others) != {"watch"}:
-                image = Image("one")
-                tag = give_podman(cluster).push("web:1", image)
-                rows["container"] = lambda: container(cluster, tag, image.digest)
+                tag = prepare(cluster, with_docker="docker" in others)
+                rows["podman"] = lambda: built(cluster, tag, "podman", options.image_size)
+                rows["docker"] = lambda: built(cluster, tag, "docker", options.image_size)
+                rows["container"] = lambda: container(cluster, tag, Image("base").digest)
                 rows["archive"] = lambda: archive(cluster, tag, options.size)
             missed = [row for row in others if not rows[row]()]
     if "release" in options.rows:

@@ -179,6 +179,7 @@ class Image:
         self.blobs: dict[str, bytes] = {}
         described = self._add("config.v1+json", json.dumps({
             "architecture": architecture, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},
+            "history": [{"created": "2020-01-01T00:00:00Z"}] * len(layers),  # Podman's build cache needs it.
             "rootfs": {"type": "layers", "diff_ids": [digest_of(layer) for layer in layers]}}).encode())
         self.id = described["digest"].removeprefix("sha256:")
         self.manifest = json.dumps({

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What fleetctl asks of a builder, and what it refuses. Run by test_ctl.py. The lab has the tests with Docker and Podman."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+
+from bench import Bench
+from test_directories import make, sent
+
+CONTAINER = "[Container]\nImage=web.build\n"
+BUILD = "[Build]\nSetWorkingDirectory=src\n"
+# Prints its input, and fails.
+PRINTER = '#!/bin/sh\nprintf "<%s>" "$@"; echo; env | grep -E "^(A|.*TOKEN|LD_AUDIT|FLEET_BUILD.*)="; cat; exit 3\n'
+
+
+def given(b: Bench, files: Mapping[str, str], architectures: Sequence[str] = ("amd64",), level: int = 14) -> None:
+    make(b, {"src/Containerfile": "", "bin/docker": PRINTER, "bin/podman": PRINTER, **files}, level=level)
+    for name in ("docker", "podman"):
+        os.chmod(f"{b.folder}/d/bin/{name}", 0o755)
+    b.fake.machines = [{"id": str(i) * 32, "hostname": f"node{i}", "metadata": {"podman": "5.4.2", "arch": name}}
+                       for i, name in enumerate(architectures)]
+
+
+def refused(b: Bench, *parts: str, builder: str = "podman", source: str = "d") -> str:
+    said = b.expect(["apply", source], 1, "", list(parts), env={"FLEETCTL_BUILDER": f"d/bin/{builder}"})[2]
+    assert b.posted() == []
+    return said
+
+
+def test_a_build_file_becomes_the_command(b: Bench) -> None:
+    for lines, parts in {
+            "": ["<--platform=linux/amd64><--file=d/src/Containerfile><d/src>", "exited with status 3"],
+            "SetWorkingDirectory=file\nFile=src/Containerfile": ["<d/src/.>"],
+            "SetWorkingDirectory=unit\nFile=src/Containerfile": ["<--file=d/src/Containerfile><d/.>"],
+            "File=Containerfile": ["<--file=d/src/Containerfile><d/src>"],
+            'BuildArg="A=x y" GIT_TOKEN=t': ["<--build-arg=A><--build-arg=GIT_TOKEN>", "\nA=x y\n", "\nGIT_TOKEN=t\n"],
+            "BuildArg=LD_AUDIT=a UNSET": ["<--build-arg=LD_AUDIT=a><d/src>"],
+            "Label=a=1\nLabel=\nLabel=b=2\nTLSVerify=no": ["Containerfile><--label=b=2><--tls-verify=false>"],
+            "Secret=id=a,src=token": ["/d/token>"]}.items():
+        given(b, {"web.container": CONTAINER, "web.build": BUILD, "web.build.d/a.conf": f"[Build]\n{lines}\n"})
+        assert "\nLD_AUDIT" not in refused(b, *parts)
+
+
+def test_what_cannot_be_built_is_refused_before_the_builder_runs(b: Bench) -> None:
+    for lines, why in {"GlobalArgs=--root=/a": "cannot pass GlobalArgs=", "[Service]\nExecStartPre=make": "ExecStartPre=",
+                       "File=%h/a": "specifier", "Network=a.network": "only on the cluster", "File=absent": "cannot read",
+                       "SetWorkingDirectory=": "no context", "SetWorkingDirectory=https://hush@example.org/a": "a login",
+                       "BuildArg=HTTP_PROXY=http://a:hush@proxy": "has a password"}.items():
+        given(b, {"web.container": CONTAINER, "web.build": f"{BUILD}{lines}\n"})
+        said = refused(b, why)
+        assert "<build>" not in said and "hush" not in said, said
+        b.expect(["verify", "d"], 1, None, [why])
+    files = {"web.container": CONTAINER, "web.build": BUILD + "DNS=none\n"}
+    given(b, files)
+    b.expect(["verify", "--fatal-warnings", "d"], 0, None, "")
+    refused(b, "no equivalent of DNS=", builder="docker")
+    refused(b, "not installed", builder="absent")
+    given(b, files, level=13)
+    refused(b, "require fleet 3.2.0")
+
+
+def test_the_platform_is_that_of_the_machines_that_fit(b: Bench) -> None:
+    for placement, build, part in [("", "", "with amd64 and with arm64"), ("MachineID=node0", "", "<--platform=linux/amd64>"),
+                                   ("MachineMetadata=arch=arm64", "", "<--platform=linux/arm64>"),
+                                   ("", "Arch=aarch64", "<--platform=linux/aarch64>"), ("", "Arch=s390x", "would run on"),
+                                   ("MachineID=node0", "Arch=arm64", "would run on"), ("MachineID=gone", "", "is unknown")]:
+        given(b, {"web.container": f"{CONTAINER}[X-Fleet]\n{placement}\n", "web.build": BUILD + build}, ["x86_64", "arm64"])
+        refused(b, part)
+
+
+def test_a_dotenv_in_the_context_is_named(b: Bench) -> None:
+    for ignored, warns in {"": True, ".env": False, "**/.env*\r\n": False, "/.env": False, "*\n!.env": True, "a/.env": True,
+                           "#.env": True, "!.env\n.*": False}.items():
+        given(b, {"web.container": CONTAINER, "web.build": BUILD, "src/.env": "A=1", "src/.env.example": "",
+                  "src/.dockerignore": ignored})
+        assert refused(b, "<build>").count("to .dockerignore") == warns, ignored
+
+
+def test_a_released_container_is_not_built(b: Bench) -> None:
+    container = CONTAINER + "[X-Fleet]\nReleasedBy=ci\n"
+    given(b, {"web.container": container, "web.build": BUILD + "ImageTag=localhost/web\n"})
+    refused(b, "name an image in a registry")
+    given(b, {"web.container": container, "web.build": BUILD + "ImageTag=example.org/web:1\n"})
+    b.expect(["apply", "--no-block", "d"], 0, None, ["is not built"])
+    assert "Image=example.org/web:1" in sent(b)["web.service"][1]
