@@ -15,6 +15,7 @@
 #include "fleetctl/program.h"
 
 #define QUERY_MS    120000u
+#define RECENT_MS   3600000u
 #define IMAGES_KEPT 3u /* For Podman, they are also the build cache. */
 #define PIPE_SIZE   (1 << 20)
 
@@ -23,6 +24,7 @@ void build_done(void *data)
     struct build *build = data;
 
     free(build->repository);
+    free(build->tag);
     image_files_done(&build->saved);
 }
 
@@ -117,10 +119,11 @@ static void take_fingerprint(struct build *build, const json_t *image)
     memcpy(build->fingerprint, hash, FINGERPRINT_SIZE);
 }
 
-static int inspect(struct build *build, const char *tag, const char *platform, struct err *err)
+static int inspect(struct build *build, const char *platform, struct err *err)
 {
     _cleanup_(strbuf_done) struct strbuf output = {0};
-    const int r = query((const char *[]){build->program, "inspect", "--type=image", tag, NULL}, &output, err);
+    const int r =
+        query((const char *[]){build->program, "inspect", "--type=image", build->tag, NULL}, &output, err);
     _cleanup_(json_decrefp) json_t *list = json_loads(output.text, 0, NULL);
     _cleanup_(freep) char *wanted = platform_architecture(platform);
     const json_t *image = json_array_get(list, 0);
@@ -177,17 +180,16 @@ int builder_build(struct build *build, const struct recipe *recipe, const struct
 {
     _cleanup_(strlist_done) struct strlist words = {0}, environment = {0};
     _cleanup_(closep) int input = recipe->text != NULL ? scratch_open(recipe->text, err) : -1;
-    _cleanup_(freep) char *tag = NULL;
     int status;
 
     if (recipe->text != NULL && input < 0)
         return input;
     build->repository = repository_of(recipe, options);
     /* With a fixed tag, a command could get the image of another one that runs at the same time. */
-    tag = xasprintf("%s:%" PRIu64 "-%d", build->repository, wall_ms(), (int)getpid());
+    build->tag = xasprintf("%s:%" PRIu64 "-%d", build->repository, wall_ms(), (int)getpid());
     strlist_add(&words, build->program);
     strlist_add(&words, "build");
-    strlist_take(&words, xasprintf("--tag=%s", tag));
+    strlist_take(&words, xasprintf("--tag=%s", build->tag));
     list_options(recipe, options, &words);
     strlist_take(&words, NULL);
     strlist_copy(&environment, &recipe->environment);
@@ -198,7 +200,7 @@ int builder_build(struct build *build, const struct recipe *recipe, const struct
     if (status != 0)
         return err_set(err, -EINVAL, "%s build has exited with status %d: see its output above",
                        build->program, status);
-    return inspect(build, tag, options->platform, err);
+    return inspect(build, options->platform, err);
 }
 
 int builder_save(struct build *build, const struct manifest *held, struct err *err)
@@ -209,7 +211,7 @@ int builder_save(struct build *build, const struct manifest *held, struct err *e
     if (pipe2(ends, O_CLOEXEC) < 0)
         return err_set(err, -EIO, "cannot create a pipe: %m");
     (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_SIZE);
-    pid = scratch_start((const char *[]){build->program, "save", build->id, NULL}, NULL, -1, ends[1]);
+    pid = scratch_start((const char *[]){build->program, "save", build->tag, NULL}, NULL, -1, ends[1]);
     close(ends[1]);
     r = archive_read(ends[0], held, &build->saved, build->id, err);
     close(ends[0]);
@@ -220,9 +222,20 @@ int builder_save(struct build *build, const struct manifest *held, struct err *e
     return r;
 }
 
+/* Whether the command that has made the tag may still run. On a shared builder, its process is not visible.
+ * So a recent tag also stays if it takes no space. */
+static bool may_be_needed(const char *tag, bool is_free)
+{
+    char *rest;
+    const uint64_t made_ms = strtoull(strrchr(tag, ':') != NULL ? strrchr(tag, ':') + 1 : "", &rest, 10);
+    _cleanup_(freep) char *process = xasprintf("/proc/%s", rest + (rest[0] == '-'));
+
+    return made_ms + RECENT_MS > wall_ms() && (is_free || access(process, F_OK) == 0);
+}
+
 void builder_prune(const struct build *build, const char *in_use)
 {
-    _cleanup_(strlist_done) struct strlist lines = {0}, kept = {0};
+    _cleanup_(strlist_done) struct strlist lines = {0}, kept = {0}, words = {0};
     _cleanup_(strbuf_done) struct strbuf output = {0};
 
     if (query((const char *[]){build->program, "images", "--format={{.Repository}}:{{.Tag}} {{.ID}}",
@@ -231,16 +244,21 @@ void builder_prune(const struct build *build, const char *in_use)
         return;
     strlist_add_split(&lines, output.text, '\n');
     strlist_sort(&lines);
+    strlist_add(&words, build->program);
+    strlist_add(&words, "rmi");
     for (size_t i = lines.count; i-- > 0;) {
         char *id = lines.items[i];
         const char *tag = strsep(&id, " ");
 
         if (id == NULL || !str_has_prefix(tag, build->repository)) /* Podman lists all names of an image. */
             continue;
-        if (!strlist_has(&kept, id) &&
-            (kept.count < IMAGES_KEPT || strstr(in_use, id) != NULL || str_has_prefix(build->id, id)))
+        if (!strlist_has(&kept, id) && (kept.count < IMAGES_KEPT || strstr(in_use, id) != NULL))
             strlist_add(&kept, id);
-        else /* That fails while a container uses the image. */
-            (void)query((const char *[]){build->program, "rmi", tag, NULL}, &output, NULL);
+        else if (!streq(tag, build->tag) && !may_be_needed(tag, strlist_has(&kept, id)))
+            strlist_add(&words, tag);
     }
+    if (words.count == 2)
+        return;
+    strlist_take(&words, NULL);
+    (void)query((const char *const *)words.items, &output, NULL); /* A container may still use an image. */
 }

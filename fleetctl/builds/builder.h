@@ -12,6 +12,7 @@
 struct build {
     const char *program;
     char *repository;        /* Of the tags that fleet gives the recipe's images. */
+    char *tag;               /* "REPOSITORY:TIME-PID" */
     char id[FILE_HASH_SIZE]; /* The builder's. After builder_save(), the hash of the image's configuration. */
     /* Of the layers and of the settings for containers. Unlike the ID, it ignores the time and the provenance
      * of the build. */

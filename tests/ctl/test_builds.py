@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from bench import Bench
 from test_directories import make, sent
+from test_unit_files import lack
 
 CONTAINER = "[Container]\nImage=web.build\n"
 BUILD = "[Build]\nSetWorkingDirectory=src\n"
@@ -17,6 +18,7 @@ PRINTER = '#!/bin/sh\nprintf "<%s>" "$@"; echo; env | grep -E "^(A|.*TOKEN|LD_AU
 
 def given(b: Bench, files: Mapping[str, str], architectures: Sequence[str] = ("amd64",), level: int = 14) -> None:
     make(b, {"src/Containerfile": "", "bin/docker": PRINTER, "bin/podman": PRINTER, **files}, level=level)
+    lack(b)
     for name in ("docker", "podman"):
         os.chmod(f"{b.folder}/d/bin/{name}", 0o755)
     b.fake.machines = [{"id": str(i) * 32, "hostname": f"node{i}", "metadata": {"podman": "5.4.2", "arch": name}}

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import debs
 from containers import ARCHITECTURE, Image, give_podman, inside, podman, write_quadlet
@@ -66,8 +67,8 @@ class Site:
     def pid(self) -> int:
         return self.home().main_pid(self.unit)
 
-    def tags(self) -> set[str]:
-        names = self.caller.run([self.builder, "images", "--format={{.Repository}}:{{.Tag}}"]).stdout.split()
+    def images(self) -> set[str]:
+        names = self.caller.run([self.builder, "images", "--format={{.Repository}}:{{.ID}}"]).stdout.split()
         return {name for name in names if name.startswith("localhost/fleet-build/")}
 
 
@@ -101,7 +102,7 @@ def has(said: str, *parts: str) -> None:
 
 
 def check_releases(site: Site) -> None:
-    tags = site.tags()
+    images = site.images()
     has(site.ctl("apply", "--no-build", code=1), "no image to keep")
     has(site.ctl("apply", "--dry-run"), "would send up to")
     said = site.ctl("apply")
@@ -111,6 +112,8 @@ def check_releases(site: Site) -> None:
     pid = site.pid()
     said = site.ctl("apply", environment="TMPDIR=/missing")  # A save would fail.
     assert "the image is unchanged" in said and "WARNING: every" not in said, said
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(site.ctl, ["diff"] * 3))
     site.write("src/page", "two\n")
     assert "Building" not in site.ctl("verify") + site.ctl("diff", "--no-build") + site.ctl("apply", "--no-build")
     said = site.ctl("diff", code=1)
@@ -128,7 +131,7 @@ def check_releases(site: Site) -> None:
     podman(site.home(), "healthcheck", "run", f"systemd-{site.name}")
     site.caller.run(["sh", "-c", f"echo more >>{site.directory}/src/library"])
     assert sent_bytes(site.ctl("apply")) < MIB
-    assert len(site.tags() - tags) == 3, site.tags()
+    assert len(site.images() - images) == 3, site.images()
 
 
 def check_failures(site: Site) -> None:
