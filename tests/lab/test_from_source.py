@@ -15,8 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from fleet import TOP, Cluster
 from lab import Host, Lab
 from packages import like_a_server
-from pages import apply_static_site
-from test_packages import readme_commands
+from pages import apply_static_site, commands_by_hand
 from testing import NotHere, lab_test
 
 TOPIC = "packages"
@@ -69,7 +68,7 @@ def test_from_a_tarball_and_from_a_clone(lab: Lab) -> None:
     for host in lab.hosts:
         host.run(["rm", "-r", "/root/source"])
 
-    *_, founds, makes_token, joins = readme_commands()
+    founds, makes_token, joins, _ = commands_by_hand()
     shell(one, "/root", f"{founds}\n{makes_token}")
     for host in (two, three):
         host.write("/root/token", one.read("/root/token"), 0o600)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Debian packages (tools/package): the README's way from hosts that have nothing of fleet to a unit, word for word, and
+"""The Debian packages (tools/package): install.md's way from hosts that have nothing of fleet to a unit, word for word, and
 the end; and an upgrade of a cluster that works."""
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import patience
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from packages import like_a_server, package_of
-from pages import apply_static_site
+from pages import apply_static_site, commands_by_hand
 from test_ledger import start_clients, stop_clients
 from test_versions import LEVEL_1, VERSION, check_alike, check_ledger, unpack, waits_for
 from testing import lab_test
@@ -23,12 +23,6 @@ from witness import fleetd_pid, lives, wait_once_each
 TOPIC = "packages"
 ALONE = True  # Building takes all processors.
 DAEMONS = "pgrep -l '^fleet' | grep -v -e fleet-health -e fleet-guard"  # These two belong to a unit with a health check.
-
-
-def readme_commands() -> list[str]:
-    """The commands of the README's section "Install", in their order."""
-    [block] = re.findall(r"^## Install\n.*?^```sh\n(.*?)^```", (TOP / "README.md").read_text(), re.DOTALL | re.MULTILINE)
-    return [line.partition(" #")[0].strip() for line in block.splitlines()]
 
 
 def run(host: Host, command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
@@ -72,15 +66,14 @@ def cited_documents() -> set[str]:
 def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     one, two, three = lab.hosts
     before = files_of_fleet(three)
-    builds, installs, founds, makes_token, joins = readme_commands()
-    assert builds == "./tools/package"
+    founds, makes_token, joins, _ = commands_by_hand()
     with tempfile.TemporaryDirectory() as folder:
         build_packages(Path(folder))
         for host in lab.hosts:
             bring_packages(host, Path(folder))
         begin = patience.now()
         for host in lab.hosts:
-            apt_install(host, installs.removeprefix("apt install "))
+            apt_install(host, "./fleetd_*.deb")
     installed = patience.now()
 
     one.run(["ls", "-d", "/usr/share/doc/fleetd/examples/shop", *cited_documents()])

@@ -14,7 +14,7 @@ from pathlib import Path
 from fleet import TOP, Cluster, write_service
 from lab import BASE_DIR, Host, Lab, wait_until
 from packages import PORTABLE_ENV, like_a_server, package_of, portable_package, unpack_tarball
-from pages import apply_static_site, example, run_script
+from pages import apply_static_site, example
 from test_packages import DAEMONS, apt_install, assert_host_is_watched, bring_packages, cited_documents, files_of_fleet, run
 from testing import lab_test
 from witness import lives
@@ -375,13 +375,3 @@ def test_two_builds_have_the_same_bytes(lab: Lab) -> None:
                        umask=0o077, env={**PORTABLE_ENV, "XDG_CACHE_HOME": directory, "TZ": "Asia/Tokyo"})
         for path in first:
             assert path.read_bytes() == Path(directory, path.name).read_bytes(), path.name
-
-
-@lab_test(tier="long", hosts=1, deadline_s=3000)
-def test_the_installation_of_the_first_site(lab: Lab) -> None:
-    """A lab host reaches no mirror, so apt only resolves the packages."""
-    [host] = lab.hosts
-    like_a_server(host)
-    tarball = package(lab, ".tar.gz")
-    host.install(tarball, f"/root/{tarball.name}", 0o644)
-    assert VERDICT in run_script(host, example("first-site.md", "install.sh", {"apt update && apt": "apt --simulate"}))

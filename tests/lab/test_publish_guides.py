@@ -6,7 +6,7 @@ from __future__ import annotations
 import test_remote
 from fleet import TOP, Cluster, install_names
 from lab import Lab, wait_until
-from pages import File, Reader, example, install, run_script, steps_of
+from pages import File, commands_by_hand, example, install, run_script, steps_of
 from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare, self_signed
 from test_shop import set_up
 from testing import NotHere, lab_test
@@ -18,11 +18,12 @@ TOPIC = "publishing"
 
 @lab_test(tier="story", pages=["first-site.md"], hosts=4, deadline_s=400)
 def test_guide_first_site(lab: Lab) -> None:
+    """With a cluster that is formed by hand, and without containers. test_first_site.py follows the whole page."""
     *servers, outside = lab.hosts
     ca = Pebble(outside)
     ca.point("shop.example.com", servers[1].ip)
-    servers[0].write("/root/pebble.env", ca.settings)
-    copy_example(servers[0], "shop", "/usr/local/share/doc/fleet/examples")
+    first = servers[0]
+    copy_example(first, "shop")
     for host in servers:
         set_up(host)
         host.run(["nft", "-f", "-"], input=network_examples("nftables")[0])
@@ -35,7 +36,19 @@ def test_guide_first_site(lab: Lab) -> None:
         systemctl restart remote-sshd
         echo {servers[2].ip} shop.example.com >>/etc/hosts
         cp {ROOT} /etc/ssl/certs/ca-certificates.crt"""])
-    Reader(cluster, TOP / "docs/guide/first-site.md").follow()
+    founds, makes_token, joins, sets_network = commands_by_hand()
+    run_script(first, f"{founds}; {makes_token}")
+    for host in servers[1:]:
+        host.write("/root/token", first.read("/root/token"), 0o600)
+        run_script(host, joins.replace("FIRST-HOST", first.name))
+    run_script(first, sets_network)
+    run_script(first, example("first-site.md", "--now publish", {"ACME_SERVER=letsencrypt": " -E ".join(ca.settings.split())}))
+    run_script(first, "printf secret | fleetctl set-credential db-password; fleetctl apply shop/")
+    wait_until(lambda: outside.run(["curl", "-sf", "https://shop.example.com/"]), 90, "the site with its certificate")
+    assert "Orders so far: 1" in outside.run(["curl", "-s", "-X", "POST", "https://shop.example.com/"]).stdout
+    backup = example("first-site.md", "--now backup",
+                     {"s3:https://s3.example.com/backups": "sftp:vault:/srv/restic -E RESTIC_PASSWORD"})
+    assert "db.service is saved" in run_script(first, f"RESTIC_PASSWORD=c AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b {backup}")
     [home] = cluster.where_truly("db.service")
     assert [host.run(["pg_isready", "-h", home.ip, "-p", "15432"], check=False).returncode for host in lab.hosts] == [0, 0, 0, 2]
     assert outside.run(["ls", "/srv/restic/snapshots"]).stdout

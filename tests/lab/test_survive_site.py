@@ -33,6 +33,7 @@ from vm_image import RELEASE
 TOPIC = "survive"
 NEEDS = Needs(hosts=4, deadline_s=3000)
 DEADLINE_S = 300
+SAVE_NOW = "fleetctl run --like=backup-data save-now"
 WORDS = "in plain text - "
 
 # Keeps one connection to its database, without a timeout for queries. A POST stores a file, and then its row.
@@ -200,7 +201,7 @@ class Site:
 
     def add_backup(self) -> None:
         set_up_vault(self.cluster)
-        self.shell("printf %s choose-a-long-one >password.txt\n" + example("first-site.md", "restic init"))
+        self.shell("printf %s choose-a-long-one >password.txt\n" + example("backups.md", "fleetctl add backup"))
 
     def visits(self, since: float = 0) -> list[Visit]:
         lines = re.findall(r"^(\w+) (\S+) (\S+) (\w+)\n", self.outside.read("/root/visits"), re.MULTILINE)
@@ -361,7 +362,7 @@ def lose_each_server(site: Site) -> None:
     for host in site.servers:
         site.lose(host)
     assert not site.plain_text()
-    assert "wiki-db.service is saved" in site.shell(example("first-site.md", "save-now"))
+    assert "wiki-db.service is saved" in site.shell(SAVE_NOW)
 
 
 @lab_test(tier="long")
@@ -409,4 +410,4 @@ def test_a_site_with_postgres_loses_no_commit(lab: Lab) -> None:
     roll_out(database)
     reboot(database)
     site.check_data()
-    assert "postgres-member@1.service is saved" in site.shell(example("first-site.md", "save-now"))
+    assert "dumps of postgres-admin.service is saved" in site.shell(SAVE_NOW)

@@ -125,6 +125,11 @@ def example(page: str, words: str, replace: Mapping[str, str] = {}) -> str:
     return text
 
 
+def commands_by_hand() -> list[str]:
+    """The commands of install.md that form a cluster, in their order."""
+    return [line.partition(" #")[0].strip() for line in example("install.md", "fleetctl init").splitlines()]
+
+
 def run_script(host: Host, script: str, input: str | None = None) -> str:
     return host.run(["env", "-C", DIRECTORY, "bash", "-ec", script], timeout=2 * DEADLINE_S, input=input).stdout
 
