@@ -25,7 +25,9 @@ static const char *const names[ERA_COUNT] = {
         "--compose --env --like --mirror --publish --purge --severity --tag ",
     [ERA_3_2] =
         " restore setup --allow-empty --before --cluster --database --from --from-cluster --install --into "
-        "--lost --network --no-build --now --package --prepare --replace-machine --snapshot --undo ",
+        "--lost --network --no-build --now --package --prepare --replace-machine --snapshot --undo "
+        "--regenerate "
+        "--update-credentials ",
 };
 
 static enum era era_of(const char *name)

@@ -16,15 +16,26 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/check_host/facts.c fleetctl/check_host/facts.h \
 	fleetctl/check_host/firewall.c fleetctl/check_host/firewall.h \
 	fleetctl/check_host/member.c fleetctl/check_host/member.h \
+	fleetctl/compose/application.c fleetctl/compose/application.h \
+	fleetctl/compose/credentials.c fleetctl/compose/credentials.h \
+	fleetctl/compose/guards.c fleetctl/compose/guards.h \
+	fleetctl/compose/keep.c fleetctl/compose/keep.h \
+	fleetctl/compose/messages.c fleetctl/compose/messages.h \
+	fleetctl/compose/record.c fleetctl/compose/record.h \
+	fleetctl/compose/source.c fleetctl/compose/source.h \
+	fleetctl/compose/state.c fleetctl/compose/state.h \
 	fleetctl/convert/build.c fleetctl/convert/build.h \
 	fleetctl/convert/caddy.c fleetctl/convert/caddy.h \
+	fleetctl/convert/checksum.c fleetctl/convert/checksum.h \
 	fleetctl/convert/commands.c fleetctl/convert/commands.h \
 	fleetctl/convert/compose.c fleetctl/convert/compose.h \
 	fleetctl/convert/data.c fleetctl/convert/data.h \
 	fleetctl/convert/defaults.c fleetctl/convert/defaults.h \
+	fleetctl/convert/direct.c fleetctl/convert/direct.h \
 	fleetctl/convert/docker.c fleetctl/convert/docker.h \
 	fleetctl/convert/draft.c fleetctl/convert/draft.h \
 	fleetctl/convert/drift.c fleetctl/convert/drift.h \
+	fleetctl/convert/fleet_keys.c fleetctl/convert/fleet_keys.h \
 	fleetctl/convert/image.c fleetctl/convert/image.h \
 	fleetctl/convert/keys.c fleetctl/convert/keys.h \
 	fleetctl/convert/links.c fleetctl/convert/links.h \
@@ -34,12 +45,14 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/networks.c fleetctl/convert/networks.h \
 	fleetctl/convert/node.c fleetctl/convert/node.h \
 	fleetctl/convert/passwords.c fleetctl/convert/passwords.h \
+	fleetctl/convert/placeholders.c fleetctl/convert/placeholders.h \
 	fleetctl/convert/process.c fleetctl/convert/process.h \
 	fleetctl/convert/project.c fleetctl/convert/project.h \
 	fleetctl/convert/proxy.c fleetctl/convert/proxy.h \
-	fleetctl/convert/route.c fleetctl/convert/route.h \
 	fleetctl/convert/restriction.c fleetctl/convert/restriction.h \
+	fleetctl/convert/route.c fleetctl/convert/route.h \
 	fleetctl/convert/routes.c fleetctl/convert/routes.h \
+	fleetctl/convert/secrets.c fleetctl/convert/secrets.h \
 	fleetctl/convert/traefik.c fleetctl/convert/traefik.h \
 	fleetctl/convert/variables.c fleetctl/convert/variables.h \
 	fleetctl/import/copy.c fleetctl/import/copy.h \

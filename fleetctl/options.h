@@ -23,7 +23,7 @@
 
 /* A set of options is a list of names with blanks between them. "all:run" is --all with the help text of its
  * variant "run". "message:unlisted" is not in the help: the verb ignores it, or refuses it with advice. */
-#define OPTIONS_APPLY "all-at-once force if-unchanged no-build prune pull"
+#define OPTIONS_APPLY "all-at-once force if-unchanged no-build prune pull regenerate update-credentials"
 #define OPTIONS_RESTORE                                                                                      \
     "database into from before snapshot from-cluster lost undo allow-empty replace:restore machine:restore " \
     "allow-setuid dry-run"
@@ -133,11 +133,12 @@ struct ctl_options {
     int to;                                  /* A revision; 0: not given. */
     struct strlist revisions;                /* --revision */
     bool generated;
-    int max_moves;                   /* 0: not given. */
-    bool once;                       /* This and the next two: for top. */
-    int iterations;                  /* 0: not given. */
-    uint64_t delay_ms;               /* 0: not given. */
-    struct strlist only_on, readmit; /* Each may be several machines with commas. */
+    bool regenerate, update_credentials; /* For a Compose file. */
+    int max_moves;                       /* 0: not given. */
+    bool once;                           /* This and the next two: for top. */
+    int iterations;                      /* 0: not given. */
+    uint64_t delay_ms;                   /* 0: not given. */
+    struct strlist only_on, readmit;     /* Each may be several machines with commas. */
     bool no_restart, only_new, with_credentials;
     struct run_options run;
     struct events_options events;

@@ -37,8 +37,9 @@ const struct verb verbs[] = {
      .listing = &addons_listing,
      .examples = {"add publish", "add --now backup -E RESTIC_REPOSITORY=sftp:vault:/srv/restic"}},
     {"apply", VERBS_APPLICATIONS, "FILE|DIR...", "Create or update units from files (rolling update)",
-     "Builds images on this computer. Starts new units. Updates changed units as their Update* options "
-     "specify (fleet.unit(5)), and waits "
+     "A FILE that ends in .yaml or .yml is a Compose file. Builds images on this computer. Starts new units. "
+     "Updates changed units as their "
+     "Update* options specify (fleet.unit(5)), and waits "
      "until they are healthy. Does not restart unchanged units, or start units that were stopped with "
      "\"stop\". Exits with 1 if an update fails or pauses, and with 5 if it only waits for unreachable "
      "machines.",

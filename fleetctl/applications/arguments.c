@@ -10,6 +10,7 @@
 #include "fleetctl/changes/checkout.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
+#include "fleetctl/compose/application.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/quadlet/local_names.h"
@@ -122,7 +123,9 @@ static char *find_mismatch(const json_t *application, const char *local, const c
     const char *stored = ctl_api_text(application, "directory");
     _cleanup_(freep) char *as_itself = xasprintf("%s/%s", local, ctl_api_text(application, "name"));
 
-    if (!streq(stored, local) && !streq(stored, as_itself))
+    /* The name of a Compose project is no path. */
+    if (compose_suffix_of(stored) != NULL ? units != LOCAL_NONE
+                                          : !streq(stored, local) && !streq(stored, as_itself))
         return xasprintf("was applied from %s, not from %s", stored, local);
     if (match == REPOSITORY_OTHER || (match == REPOSITORY_UNKNOWN && local[0] == '.' && units == LOCAL_OTHER))
         return xstrdup("seems to be from another repository");

@@ -92,18 +92,26 @@ static int read_domain(struct apply_as *as, bool needs_cluster, struct err *err)
     return needs_cluster && r != -ENOENT ? r : 0;
 }
 
-int apply_as_begin(struct apply_as *as, struct ctl *ctl, const struct strlist *args, bool needs_cluster,
-                   struct err *err)
+int apply_as_check_name(const char *name, struct err *err)
 {
-    const char *name = ctl->options.as;
     const size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-");
-    _cleanup_(strlist_done) struct strlist entries = {0};
 
     if (name[size] != '\0' || size > AS_NAME_MAX || !islower((unsigned char)name[0]) || name[size - 1] == '-')
         return err_set(err, -EINVAL,
                        "--as: \"%.64s\" cannot begin a DNS name: use up to %u lower-case letters, digits and "
                        "inner dashes, with a letter first",
                        name, AS_NAME_MAX);
+    return 0;
+}
+
+int apply_as_begin(struct apply_as *as, struct ctl *ctl, const struct strlist *args, bool needs_cluster,
+                   struct err *err)
+{
+    const char *name = ctl->options.as;
+    _cleanup_(strlist_done) struct strlist entries = {0};
+
+    if (apply_as_check_name(name, err) < 0)
+        return -EINVAL;
     if (args->count != 1 || dropin_files_list(args->items[0], &entries) < 0)
         return err_set(err, -EINVAL, "--as renames a whole application: name one readable directory");
     as->ctl = ctl;

@@ -18,6 +18,9 @@ struct apply_as {
     bool has_failed;
 };
 
+/* Refuses a value of --as that cannot be a prefix: -EINVAL. */
+int apply_as_check_name(const char *name, struct err *err);
+
 /* Checks the arguments, reads the original, and begins the overlay. 'needs_cluster': if it does not tell its
  * DNS domain, that is an error. */
 int apply_as_begin(struct apply_as *as, struct ctl *ctl, const struct strlist *args, bool needs_cluster,

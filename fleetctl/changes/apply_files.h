@@ -24,7 +24,7 @@ struct apply_files {
     struct strlist directories;  /* The names of the directories among the arguments. */
     struct strlist origins;      /* For each directory: "HOST:PATH". */
     struct strlist repositories; /* For each directory: checkout_marks(). */
-    struct strlist shipped;      /* The temporary directories with the files of add-ons. */
+    struct strlist shipped;      /* The temporary directories of add-ons and of a Compose file. */
     struct starts *starts;
 };
 

@@ -11,6 +11,8 @@
 #include "base/parse.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/missing_needs.h"
+#include "fleetctl/compose/credentials.h"
+#include "fleetctl/compose/source.h"
 #include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
@@ -25,9 +27,10 @@
  * stopped units. */
 #define LEVEL_ROLLOUTS 4
 /* Below this one, a unit that an earlier "apply" has launched stays so, and would run on each new machine. */
-#define LEVEL_EVENTS 8
-#define LEVEL_AS     12
-#define LEVEL_ADDONS 13
+#define LEVEL_EVENTS  8
+#define LEVEL_AS      12
+#define LEVEL_ADDONS  13
+#define LEVEL_COMPOSE 14
 
 /* ---- building ---- */
 
@@ -103,7 +106,14 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
     if (read_options(&ctl->options, request->change.more) < 0)
         return CTL_EXIT_USAGE;
     request->files.prunes = ctl->options.prune;
-    r = apply_files_read(&request->files, ctl, args);
+    if (compose_is_named(args)) {
+        json_object_del(request->change.more, "prune"); /* The request names the units to destroy. */
+        r = compose_read(&request->compose, &request->files, ctl, args);
+    } else if (ctl->options.regenerate || ctl->options.update_credentials) {
+        return ctl_usage("--regenerate and --update-credentials need a Compose file");
+    } else {
+        r = apply_files_read(&request->files, ctl, args);
+    }
     if (r == -E2BIG)
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
     if (r < 0)
@@ -117,6 +127,7 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
 void apply_request_done(struct apply_request *request)
 {
     apply_files_done(&request->files);
+    compose_free(request->compose);
     json_decref(request->units);
     json_decref(request->warned);
     json_decref(request->change.more);
@@ -169,6 +180,12 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 {
     int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
 
+    if (r == 0 && request->compose != NULL)
+        r = level >= LEVEL_COMPOSE || level == APPLY_LEVEL_UNKNOWN
+                ? compose_compare(request->compose, err)
+                : err_set(err, -EPROTO,
+                          "a Compose file requires fleet 3.2.0 or newer on all machines (fleetctl "
+                          "list-machines shows the older ones)");
     if (r == 0 && ctl->options.pull)
         r = pull_images(&request->files, ctl, err);
     else if (r == 0 && level != APPLY_LEVEL_UNKNOWN)
@@ -176,6 +193,8 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
     apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
     warn_of_separation(&request->files);
     request->change.units = request->units = make_units(&request->files);
+    if (request->compose != NULL)
+        compose_add_orphans(request->compose, request->units);
     request->is_whole = change_fits(request->units);
     if (r < 0)
         return r;
@@ -197,6 +216,12 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 }
 
 /* ---- sending ---- */
+
+json_t *apply_request_trial_units(const struct apply_request *request)
+{
+    return request->compose != NULL ? compose_credentials_omit(request->compose, request->units)
+                                    : json_deep_copy(request->units);
+}
 
 void apply_request_print_warnings(struct apply_request *request, const json_t *replies)
 {
@@ -220,7 +245,8 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
 {
     JSON_FOREACH (unit, replies) {
         const bool is_taken = ctl_api_flag(unit, "taken"),
-                   misses_data = ctl_api_flag(unit, "missesData") && terminal_has_person();
+                   misses_data = ctl_api_flag(unit, "missesData") &&
+                                 (request->compose != NULL || terminal_has_person());
 
         if (!is_taken && !misses_data && !ctl_api_flag(unit, "lacksServiceNetwork"))
             continue;
@@ -247,17 +273,21 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
 static int try_first(struct apply_request *request, struct ctl *ctl, bool warns, json_t *pruned,
                      struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *replies = json_array();
+    _cleanup_(json_decrefp) json_t *replies = json_array(), *units = apply_request_trial_units(request);
     struct change_request dry = {
-        .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const int r = request->is_strict || ctl->options.prune || warns ? change_send(ctl->api, &dry, err) : 0;
+        .units = units, .more = request->change.more, .dry_run = true, .replies = replies};
+    const int r = request->is_strict || request->compose != NULL || ctl->options.prune || warns
+                      ? change_send(ctl->api, &dry, err)
+                      : 0;
     const int refusal = request->is_strict ? check_taken(request, ctl, replies, err) : 0;
 
     if (refusal < 0)
         return refusal;
     JSON_FOREACH (unit, replies)
         if (ctl_api_flag(unit, "destroyed")) {
-            print_line("Pruning unit %s: its file is no longer in the directory", ctl_api_text(unit, "name"));
+            print_line("Pruning unit %s: its %s", ctl_api_text(unit, "name"),
+                       request->compose != NULL ? "service is gone or has another unit"
+                                                : "file is no longer in the directory");
             json_array_append(pruned, unit);
         }
     fflush(stdout);
@@ -323,7 +353,8 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
 {
     const struct apply_files *files = &request->files;
     _cleanup_(freep) const struct local_file **units = xcalloc(files->count, sizeof(struct local_file *));
-    _cleanup_(json_decrefp) json_t *pruned = json_array();
+    _cleanup_(json_decrefp) json_t *pruned = json_array(),
+                                   *trial = dry_run ? apply_request_trial_units(request) : NULL;
     struct files_to_send sent = {.ctl = ctl, .units = units, .count = files->count};
     int r = check_aliases(files, ctl, err);
 
@@ -337,16 +368,25 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
         probe_present_urls(files, ctl, pruned);
     if (r == 0)
         r = files_upload(&sent, dry_run, err);
+    if (r == 0 && !dry_run && request->compose != NULL) {
+        r = compose_credentials_store(request->compose, err);
+        if (name_set_count(&request->compose->changed) >
+            0) /* The dry run has checked it, before these restarts. */
+            json_object_del(request->change.more, "ifVersion");
+    }
     if (r < 0)
         return r;
     request->change.dry_run = request->change.previews = dry_run;
     request->change.files = &sent;
+    request->change.units = trial ?: request->units;
     r = change_send(ctl->api, &request->change, err);
     request->change.files = NULL;
+    request->change.units = request->units;
     apply_request_print_warnings(request, request->change.replies);
     warn_of_single_files(request);
     /* A new leader that responds for the lost one does not know what the request has pruned. */
-    if (json_array_size(request->change.replies) == json_array_size(request->units))
+    if (request->compose == NULL &&
+        json_array_size(request->change.replies) == json_array_size(request->units))
         json_array_extend(request->change.replies, pruned);
     return r == 0 && dry_run && request->is_strict ? check_taken(request, ctl, request->change.replies, err)
                                                    : r;
@@ -366,7 +406,7 @@ static void remove_programs(json_t *options)
 
 int apply_request_check_for_install(struct apply_request *request, struct ctl *ctl, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *units = json_deep_copy(request->units), *replies = json_array();
+    _cleanup_(json_decrefp) json_t *units = apply_request_trial_units(request), *replies = json_array();
     struct change_request dry = {
         .units = units, .more = request->change.more, .dry_run = true, .replies = replies};
     int r = check_aliases(&request->files, ctl, err);

@@ -11,6 +11,7 @@
 
 struct apply_request {
     struct apply_files files;
+    struct compose *compose; /* NULL: the arguments are no Compose file. */
     json_t *units;
     json_t *warned; /* The cluster's warnings that were printed, as keys. */
     bool is_whole;  /* The units fit into one HTTP request. */
@@ -36,6 +37,9 @@ int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);
 /* Fails if the request would be refused even with all programs of RequiresProgram=. Otherwise --dry-run only
  * warns of missing ones. */
 int apply_request_check_for_install(struct apply_request *request, struct ctl *ctl, struct err *err);
+
+/* A copy of the units for a dry run or a plan. The caller owns it. */
+json_t *apply_request_trial_units(const struct apply_request *request);
 
 /* Sends the request, sets change.replies, and prints the cluster's warnings. Fails like change_send(). */
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err);

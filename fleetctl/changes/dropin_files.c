@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/directory.h"
 #include "fleetctl/changes/unit_like.h"
+#include "fleetctl/compose/record.h"
 #include "fleetctl/files/overlay.h"
 #include "units/directory/dropins.h"
 #include "units/instances.h"
@@ -201,6 +202,7 @@ static int read_stored_form(const char *path, const char *unit, struct local_fil
     (*ret)->first_image = quadlet_last((*ret)->file, QUADLET_SECTION, FIRST_IMAGE_OPTION);
     unit_file_remove((*ret)->file, QUADLET_SECTION, NULL);
     manifest_set_in_unit((*ret)->file, NULL);
+    record_remove((*ret)->file);
     unit_file_add((*ret)->file, QUADLET_SECTION, QUADLET_FILE_OPTION, local_file_name(path));
     release_set((*ret)->file, digest, tag, "");
     return 0;

@@ -93,7 +93,7 @@ static void add_argument(const struct item *i)
     const char *value, *name = node_pair(i->p, i->parent, i->node, &value);
     struct err err = {0};
 
-    value = value ?: variable_get(i->p, name);
+    value = value ?: variable_reveal(i->p, name);
     if (value != NULL && recipe_add_argument(i->recipe, name, value, &err) < 0)
         project_fail(i->p, i->node->at, "%s", err.text);
 }
@@ -106,7 +106,7 @@ static void add_secret(const struct item *i)
                *target = node_get_text(p, map, "target"), *id = target[0] != '\0' ? target : source;
     struct node *definition = node_child(node_child(p->root, "secrets"), source),
                 *file = node_get(p, definition, "file");
-    const char *variable = node_get_text(p, definition, "environment"), *value = variable_get(p, variable),
+    const char *variable = node_get_text(p, definition, "environment"), *value = variable_reveal(p, variable),
                *path = file != NULL ? local_path(p, file->at, node_text(p, file)) : "",
                *carrier = project_text(p, "FLEET_BUILD_SECRET_%zu", i->recipe->options.count);
 

@@ -4,21 +4,26 @@
 #include "fleetctl/convert/compose.h"
 
 #include "base/parse.h"
+#include "fleetctl/convert/checksum.h"
 #include "fleetctl/convert/commands.h"
 #include "fleetctl/convert/data.h"
+#include "fleetctl/convert/direct.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/drift.h"
+#include "fleetctl/convert/fleet_keys.h"
 #include "fleetctl/convert/keys.h"
 #include "fleetctl/convert/links.h"
 #include "fleetctl/convert/merge.h"
 #include "fleetctl/convert/mounts.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/placeholders.h"
 #include "fleetctl/convert/process.h"
 #include "fleetctl/convert/proxy.h"
 #include "fleetctl/convert/routes.h"
 #include "fleetctl/convert/variables.h"
 #include "units/check.h"
 #include "units/quadlet/quadlet.h"
+#include "units/xfleet.h"
 
 #define SERVICES_MAX 256u
 
@@ -41,7 +46,8 @@ static void add_service(struct project *p, struct node *service)
 {
     struct draft *d = NAME_MAP_ENSURE(&p->services, service->key, struct draft);
     const struct node *scale = node_get(p, service, "scale"),
-                      *replicas = node_get(p, service, "deploy.replicas") ?: scale;
+                      *deployed = node_get(p, service, "deploy.replicas") ?: scale,
+                      *replicas = node_get(p, service, "x-fleet.Replicas") ?: deployed;
     const char *mode = node_get_text(p, service, "deploy.mode");
     unsigned count = 1;
 
@@ -52,9 +58,10 @@ static void add_service(struct project *p, struct node *service)
         project_fail(p, service->at, "the name of a service may have only letters, digits and \"._-\"");
     if (replicas != NULL && parse_unsigned(node_text(p, replicas), 0, UINT16_MAX, &count) < 0)
         project_fail(p, replicas->at, "%s must be a number of containers", replicas->key);
-    d->is_global = str_has_prefix(mode, "global");
-    d->is_job = str_has_suffix(mode, "-job");
-    d->has_replicas = count != 1;
+    d->is_global =
+        str_has_prefix(mode, "global") || xfleet_is_true(node_get_text(p, service, "x-fleet.Global"));
+    d->is_job = str_has_suffix(mode, "-job") || xfleet_is_true(node_get_text(p, service, "x-fleet.RunOnce"));
+    d->has_replicas = count != 1 || replicas != deployed;
     draft_add(d, service->at, IN_UNIT, "Description", project_text(p, "%s of %s", service->key, p->name));
     if (d->has_replicas)
         draft_add(d, service->at, IN_FLEET, "Replicas", project_text(p, "%u", count));
@@ -68,6 +75,7 @@ static void read_project(struct project *p, const char *file_name, struct draft 
     struct node *services;
 
     merge_read_project(p, file_name);
+    direct_prepare_project(p);
     services = node_get(p, p->root, "services");
     node_expect(p, services, NODE_MAP);
     NODE_FOREACH (entry, services == NULL ? p->root : NULL)
@@ -79,13 +87,16 @@ static void read_project(struct project *p, const char *file_name, struct draft 
     NODE_FOREACH (service, services) {
         if (p->error != NULL)
             return;
-        if (is_active(p, service))
+        placeholders_fill(p, node_child(service, "profiles"), false);
+        if (is_active(p, service)) {
+            direct_prepare_service(p, service);
             add_service(p, service);
-        else
-            draft_note(
-                top, NOTE_REMARK, service->at,
-                "%s is left out, because none of its profiles is active: set COMPOSE_PROFILES to convert it",
-                service->key);
+            continue;
+        }
+        draft_note(
+            top, NOTE_REMARK, service->at,
+            "%s is left out, because none of its profiles is active: set COMPOSE_PROFILES to convert it",
+            service->key);
     }
     if (name_map_count(&p->services) == 0)
         project_fail(p, (struct position){.file = file_name},
@@ -138,7 +149,8 @@ static void write_service(struct draft *d)
         if (unit_check(project_keep(p, quadlet_service_name(name, NULL)), file, &err) == 0)
             return;
     }
-    draft_note(d, NOTE_BLOCKER, d->node->at, "%s needs an edit: %s", name, err.text);
+    draft_note(d, NOTE_BLOCKER, draft_locate(d, err.text), "%s%s",
+               p->is_direct ? "" : project_text(p, "%s needs an edit: ", name), err.text);
     draft_write(d, name);
 }
 
@@ -155,10 +167,12 @@ static void run_steps(struct project *p, step_fn *const *steps, size_t count)
 void compose_convert(struct project *p, const char *file_name)
 {
     /* Each step needs the results of the earlier ones for all services. */
-    static step_fn *const reading[] = {links_read, links_read_ports, mounts_read, process_read,
+    static step_fn *const reading[] = {fleet_keys_check,   direct_find_stored, links_read,
+                                       links_read_ports,   mounts_read,        process_read,
                                        except_public_names};
     static step_fn *const converting[] = {keys_convert_service, mounts_add_nested};
-    static step_fn *const writing[] = {drift_check_service, routes_write, data_write};
+    static step_fn *const writing[] = {drift_check_service, routes_write, data_write, fleet_keys_write,
+                                       checksum_compute};
     _cleanup_(draft_done) struct draft top = {.project = p};
 
     name_set_add(&p->names, QUADLET_REGISTRY_AUTH ".credential"); /* It belongs to the cluster. */
@@ -194,7 +208,10 @@ void compose_convert(struct project *p, const char *file_name)
         if (d->name != NULL)
             draft_write(d, project_text(p, "%s.volume", d->name));
     }
-    commands_list(p, &p->commands);
+    if (p->is_direct)
+        direct_check_results(p);
+    else
+        commands_list(p, &p->commands);
 }
 
 void compose_done(struct project *p)
@@ -208,6 +225,7 @@ void compose_done(struct project *p)
     name_map_done(&p->credentials, NULL);
     name_map_done(&p->variables, NULL);
     name_map_done(&p->passwords, NULL);
+    name_map_done(&p->placeholders, NULL);
     name_map_done(&p->services, draft_done);
     name_map_done(&p->volumes, draft_done);
     name_map_done(&p->proxies, draft_done);

@@ -6,11 +6,14 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "fleetctl/compose/record.h"
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/variables.h"
 #include "units/files/manifest.h"
+#include "units/quadlet/quadlet.h"
+#include "units/text.h"
 
 #define VOLUMES_MAX 1024u
 #define VISITS_MAX  500u /* Entries of a directory with data that are searched for settings. */
@@ -121,6 +124,7 @@ static struct draft *use_data(struct draft *d, const struct mount *m)
     }
     if (!m->is_read_only && (volume->writer == NULL || volume->writer->is_job))
         volume->writer = d;
+    d->keeps_data |= !m->is_read_only;
     NAME_MAP_FOREACH (struct draft, other, &p->volumes) {
         const char *path = name_map_name(other);
 
@@ -128,7 +132,6 @@ static struct draft *use_data(struct draft *d, const struct mount *m)
             draft_colocate(other->peer, d);
     }
     d->has_data = true;
-    d->keeps_data |= !m->is_read_only;
     return volume;
 }
 
@@ -148,7 +151,7 @@ void data_import(struct draft *volume, const char *what, const char *source)
 
     if (source == NULL || source[0] == '\0')
         name_set_add(&p->absent, what);
-    if (source == NULL)
+    if (source == NULL || p->is_direct)
         return;
     if (volume->peer->is_global || volume->peer->has_replicas) {
         draft_note(volume->peer, NOTE_BLOCKER, volume->peer->node->at,
@@ -178,6 +181,11 @@ void data_add_anonymous(struct draft *d, const struct mount *m)
     const char *target = project_text(d->project, "%.*s",
                                       (int)(strlen(m->target) - str_has_suffix(m->target, "/")), m->target);
 
+    if (d->project->is_direct && node_child(d->node, "build") != NULL && !name_set_has(&d->implied, target))
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s keeps the files of the first image, also after a new build: unless it has data, "
+                   "remove that volume",
+                   target);
     own.source = project_text(d->project, "%s %s", d->node->key, m->target);
     data_import(add_volume(d, &own), project_text(d->project, "%s:%s", d->node->key, target),
                 docker_mounted_volume(d, target));
@@ -193,19 +201,65 @@ static bool is_mounted(const struct draft *d, const char *path, bool is_loose)
     return false;
 }
 
+static bool has_stored_volume(const struct draft *d, const char *source)
+{
+    struct project *p = d->project;
+    const char *prefix = project_text(p, "%s-%.100s.volume:", p->name, project_label(p, source));
+
+    if (d->stored != NULL)
+        UNIT_OPTION_FOREACH (option, d->stored, "Container", "Volume")
+            if (str_has_prefix(option->value, prefix))
+                return true;
+    return false;
+}
+
+/* Only an import can have filled a volume that no service writes, and Sticky= then names it. */
+bool data_is_imported(const struct draft *d, const struct mount *m)
+{
+    return has_stored_volume(d, m->source) &&
+           text_has_word(unit_file_last(d->stored, XFLEET_SECTION, "Sticky"), m->target);
+}
+
+static void add_implied(struct draft *d, const char *target)
+{
+    name_set_add(&d->implied, target);
+    data_add_anonymous(
+        d,
+        &(struct mount){.at = d->node->at, .target = project_text(d->project, "%s", target), .options = ""});
+}
+
+/* As in Compose, a new container takes over the anonymous volumes of its image. */
+static void keep_implied(struct draft *d)
+{
+    _cleanup_(quadlet_freep) struct quadlet *stored = d->stored != NULL ? quadlet_new(d->stored, NULL) : NULL;
+
+    for (size_t i = 0; stored != NULL && i < stored->mount_count; i++) {
+        const char *target = project_strip(d->project, "", stored->mounts[i].target, "/");
+
+        if (!is_mounted(d, target, false) &&
+            has_stored_volume(d, project_text(d->project, "%s %s", d->node->key, target)) &&
+            (!record_has(d->stored, RECORD_CHECKSUM, NULL) || record_has(d->stored, RECORD_IMPLIED, target)))
+            add_implied(d, target);
+    }
+}
+
 void data_add_implied(struct draft *d)
 {
     static const struct {
         const char *images, *path;
-    } databases[] = {{"postgres postgis pgvector timescaledb", "/var/lib/postgresql/data"},
-                     {"mysql mariadb percona", "/var/lib/mysql"},
-                     {"mongo", "/data/db"}};
+        bool may_be_cache; /* It gets a volume only for a mirror. */
+    } databases[] = {{"postgres postgis pgvector timescaledb", "/var/lib/postgresql/data", false},
+                     {"mysql mariadb percona", "/var/lib/mysql", false},
+                     {"mongo", "/data/db", false},
+                     {"redis valkey", "/data", true},
+                     {"rabbitmq", "/var/lib/rabbitmq", true}};
     struct mount m = {.at = d->node->at, .options = ""};
     const json_t *mount;
     size_t i;
 
     if (d->is_job || d->has_replicas || d->is_global)
         return;
+    keep_implied(d);
     json_array_foreach (json_object_get(d->container, "Mounts"), i, mount) {
         m.target = docker_text(mount, "Destination");
         if (docker_mounted_volume(d, m.target) != NULL && !is_mounted(d, m.target, false))
@@ -214,8 +268,9 @@ void data_add_implied(struct draft *d)
     for (i = 0; i < ARRAY_SIZE(databases) && d->container == NULL && !d->has_data; i++) {
         m.target = databases[i].path;
         if (matches_any(draft_image_name(d), databases[i].images) && !is_mounted(d, m.target, true) &&
-            node_child(d->node, "entrypoint") == NULL)
-            data_add_anonymous(d, &m);
+            node_child(d->node, "entrypoint") == NULL &&
+            (!databases[i].may_be_cache || draft_fleet_key(d, "MirrorIntervalSec") != NULL))
+            add_implied(d, m.target);
     }
 }
 
@@ -339,6 +394,31 @@ bool data_has_files(const struct project_file *directory)
     return false;
 }
 
+/* Without an import, the volume is not what the service sees in this directory under Compose. */
+static void check_left_files(struct draft *d, const struct mount *m, bool exists, bool has_files)
+{
+    struct project *p = d->project;
+    bool is_stored = false, is_written = false;
+
+    NAME_MAP_FOREACH (struct draft, user, &p->services)
+        is_stored |= has_stored_volume(user, m->source);
+    NAME_SET_FOREACH (written, &p->written)
+        is_written |= streq(written->name, m->source) || is_below(written->name, m->source) ||
+                      is_below(m->source, written->name);
+    if (has_files && is_stored)
+        draft_note(d, NOTE_REMARK, m->at,
+                   "%s is a volume in the cluster, so this computer's files in it are not sent", m->source);
+    else if (has_files && is_written)
+        draft_note(d, NOTE_BLOCKER, m->at,
+                   "%s has files, but a writable directory becomes an empty volume: add :ro to send them, "
+                   "use a named volume, or import them with fleetctl convert",
+                   m->source);
+    else if (!is_written && !is_stored && (has_files || !exists))
+        draft_note(d, NOTE_BLOCKER, m->at, "%s %s, or copy its files into the image", m->source,
+                   exists ? "is too large to send, or has links or databases: remove those"
+                          : "does not exist: create it");
+}
+
 /* A mounted directory hides the image's files, and has its own owner. Only an import can give it a mode. */
 void data_add_directory(struct draft *d, const struct mount *m)
 {
@@ -353,6 +433,12 @@ void data_add_directory(struct draft *d, const struct mount *m)
 
     volume = add_volume(d, m);
     draft_add(volume, m->at, IN_OWN, "Copy", "false");
+    if (p->is_direct) {
+        set_owner(d, volume, m, &(struct project_file){0});
+        check_left_files(d, m, r != -ENOENT, (r < 0 && r != -ENOENT) || data_has_files(&directory));
+        volume->is_imported |= data_is_imported(d, m);
+        return;
+    }
     is_users = set_owner(d, volume, m, &directory);
     draft_note(d, NOTE_COMMENT, m->at, "%s becomes %s.volume", m->source, volume->name);
     if (is_beside && !is_trusted)
@@ -431,6 +517,11 @@ static void add_time_zone(struct draft *d, const struct mount *m)
     struct project *p = d->project;
     struct project_file *copy, file = {0};
 
+    if (p->is_direct) {
+        draft_note(d, NOTE_REMARK, m->at, "%s is left out, because machines may lack it: set the variable TZ",
+                   m->source);
+        return;
+    }
     if (p->read(m->source, SCANNED_MAX, &file) < 0 || file.content.size == 0) {
         draft_note(d, NOTE_COMMENT, m->at, "%s is left out, because this computer lacks it", m->source);
         project_file_done(&file);
@@ -465,8 +556,9 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
         return;
     }
     data_add_line(d, m, m->source);
-    if (is_plain && is_data_path(path) && is_data_path(project_real_path(d->project, path) ?: path) &&
-        strchr(path, '=') == NULL) {
+    d->has_data_path |= d->project->is_direct && is_data_path(path);
+    if (!d->project->is_direct && is_plain && is_data_path(path) &&
+        is_data_path(project_real_path(d->project, path) ?: path) && strchr(path, '=') == NULL) {
         import_path(d, m, path);
         return;
     }
@@ -477,10 +569,11 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
                    m->source);
     if (path[0] == '\0' || matches_any(path, COMMON_PATHS " " PUBLIC_PATHS))
         return;
-    draft_note(d, NOTE_WARNING, m->at,
-               "%s is not copied, and must exist on the unit's machine: add MachineID= for the machine "
-               "that has it, or use a named volume",
-               m->source);
+    if (draft_fleet_key(d, "MachineID") == NULL)
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s is not copied, and must exist on the unit's machine: add MachineID= for the machine "
+                   "that has it, or use a named volume",
+                   m->source);
     if (!matches_any(m->source, "/etc /usr") || !m->is_read_only)
         use_data(d, &(struct mount){.at = m->at, .source = path, .is_read_only = m->is_read_only});
 }
@@ -544,7 +637,8 @@ void data_write(struct draft *d)
         draft_add(d, d->node->at, IN_FLEET, "Sticky", only_read.text + 1);
     else if (may_stick(d) && d->keeps_data ? d->has_data_path : has_import)
         draft_add(d, d->node->at, IN_FLEET, "Sticky", "yes");
-    if (may_stick(d) && (d->keeps_data || has_import) && can_mirror(d)) {
+    if (may_stick(d) && (d->keeps_data || has_import) && can_mirror(d) &&
+        draft_fleet_key(d, "MirrorIntervalSec") == NULL) {
         name_set_add(&d->lines[IN_FLEET], "# The data is on one machine. With these lines, the service "
                                           "starts on a mirror if that machine is lost,");
         name_set_add(&d->lines[IN_FLEET], "# and loses its last writes:");

@@ -29,6 +29,9 @@ void data_add_anonymous(struct draft *d, const struct mount *m);
 void data_add_directory(struct draft *d, const struct mount *m);
 void data_add_path(struct draft *d, const struct mount *m, const char *path);
 
+/* Whether the service's stored unit has this read-only relative directory as a volume with data. */
+bool data_is_imported(const struct draft *d, const struct mount *m);
+
 /* Mounts a volume that another mount has added. */
 void data_share_volume(struct draft *d, const struct mount *m);
 

@@ -2,6 +2,7 @@
 #include <config.h>
 
 #include "fleetctl/convert/defaults.h"
+#include "fleetctl/convert/placeholders.h"
 #include "fleetctl/convert/variables.h"
 
 #include <ctype.h>
@@ -82,6 +83,8 @@ void defaults_read_text(struct draft *d, struct position at, const char *what, c
 
     if (d->mentions.size >= COMPOSE_FILE_MAX)
         return;
+    if (p->is_direct) /* A secret URL names a service, too. */
+        text = placeholders_resolve(p, text).value ?: text;
     strbuf_addf(&d->mentions, "%s\n", text);
     for (size_t i = 0; i < ARRAY_SIZE(addresses); i++)
         if (has_address(text, addresses[i].address))

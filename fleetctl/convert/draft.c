@@ -10,6 +10,7 @@
 #include "units/exec_line.h"
 #include "units/quadlet/names.h"
 #include "units/quadlet/values.h"
+#include "units/xfleet.h"
 
 #define NOTE_MAX 1000u
 
@@ -30,6 +31,31 @@ void draft_done(void *draft)
     strbuf_done(&d->mentions);
     name_map_done(&d->neighbours, NULL);
     json_decref(d->image);
+    name_map_done(&d->stored_secrets, NULL);
+    name_set_done(&d->implied);
+    strlist_done(&d->inputs);
+}
+
+struct node *draft_fleet_key(const struct draft *d, const char *name)
+{
+    return node_child(node_child(d->node, "x-fleet"), name);
+}
+
+struct position draft_locate(const struct draft *d, const char *text)
+{
+    const struct node *best = NULL;
+
+    NODE_FOREACH (key, node_child(d->node, "x-fleet"))
+        if (strstr(text, key->key) != NULL &&
+            (best == NULL || strstr(text, key->key) <= strstr(text, best->key)))
+            best = key;
+    return (best ?: d->node)->at;
+}
+
+void draft_add_input(struct draft *d, const char *path, const char *value)
+{
+    if (d->project->is_direct && project_spend(d->project, d->node->at, strlen(path)))
+        strlist_take(&d->inputs, xasprintf("%zu:%s %zu:%s\n", strlen(path), path, strlen(value), value));
 }
 
 void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
@@ -41,6 +67,8 @@ void draft_note(struct draft *d, enum note_kind kind, struct position at, const 
     va_start(ap, format);
     text = passwords_mask(p, project_keep(p, xvasprintf(format, ap)));
     va_end(ap);
+    if (p->is_direct && d->node != NULL && name_map_get(&p->services, d->node->key) == d)
+        text = project_text(p, "service %s: %s", d->node->key, text);
     text = project_keep(p, utf8_plain(project_text(p, "%s: %s", project_where(p, at), text), NOTE_MAX));
     if (kind != NOTE_COMMENT)
         name_set_add(kind == NOTE_BLOCKER   ? &p->blockers
@@ -113,10 +141,19 @@ struct draft *draft_anchor(struct draft *d)
     return d;
 }
 
-/* MachineOf= needs a single unit, and best one that keeps running. */
+/* MachineOf= needs a single unit, and best one that keeps running. A unit with MachineID= cannot follow
+ * another one, and a stored unit must not follow a new one. */
 static int anchor_rank(const struct draft *d)
 {
-    return d->has_replicas ? 0 : d->is_job ? 1 : 2;
+    if (d->has_replicas || d->is_job)
+        return !d->has_replicas;
+    if (draft_fleet_key(d, "MachineID") != NULL)
+        return 6;
+    if (draft_fleet_key(d, "MachineOf") != NULL)
+        return 2;
+    if (d->stored != NULL && unit_file_get(d->stored, XFLEET_SECTION, "MachineOf") == NULL)
+        return 4 + (unit_file_get(d->stored, "Container", "Volume") != NULL);
+    return 2 + (d->project->is_direct && d->keeps_data);
 }
 
 void draft_colocate(struct draft *a, struct draft *b)

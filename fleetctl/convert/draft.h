@@ -46,6 +46,13 @@ struct draft {
     json_t *image;              /* That of the container, from "docker image inspect"; NULL: it is unknown. */
     struct name_map neighbours; /* A name of another project's container -> struct variable: its network */
     const char *host_name;      /* Its name for itself, or NULL. */
+    const struct unit_file
+        *stored; /* Its unit in the cluster; NULL: it has none, or the conversion is not direct. */
+    struct name_map stored_secrets; /* secrets_list() of that. */
+    struct name_set implied;        /* The targets of the volumes that the file does not name. */
+    struct strlist inputs;          /* The lines of its checksum. */
+    const char *checksum;
+    size_t own_port_count; /* Only other services name the later ones of 'ports'. */
     unsigned need_count;
     bool is_job, has_replicas, is_global, has_data, is_announced;
     bool keeps_data;        /* It writes some of its data. */
@@ -70,6 +77,15 @@ void draft_add_word(struct draft *d, struct position at, const char *option, con
 
 /* One word of Exec=, which reaches the container unchanged. */
 const char *draft_quote(struct draft *d, const char *word);
+
+/* A key below the service's x-fleet; NULL: it has none. */
+struct node *draft_fleet_key(const struct draft *d, const char *name);
+
+/* The place of the first key of x-fleet that a message names, or else that of the service. */
+struct position draft_locate(const struct draft *d, const char *text);
+
+/* Adds a line to the text of the service's checksum. */
+void draft_add_input(struct draft *d, const char *path, const char *value);
 
 /* Adds a comment, and tells the user. */
 void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)

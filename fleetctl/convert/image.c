@@ -330,10 +330,10 @@ static const char *keep_image(struct draft *d, const struct node *build, const s
         return image;
     }
     if (builder == NULL)
-        draft_note(
-            d, NOTE_REMARK, d->node->at,
-            "Docker's image %s is in no registry that the cluster can use, so it is sent with the unit",
-            name);
+        draft_note(d, NOTE_REMARK, d->node->at,
+                   "Docker's image %s is in no registry that the cluster can use, so the commands save it as "
+                   "an archive, which fleet copies to the machines",
+                   name);
     if (builder == NULL || builder == d || !streq(docker_text(builder->container, "Image"), id)) {
         builder = d;
         name_set_add(&p->builds, save_command(d, id));

@@ -7,6 +7,7 @@
 
 #include "base/parse.h"
 #include "fleetctl/convert/docker.h"
+#include "fleetctl/convert/fleet_keys.h"
 #include "fleetctl/convert/image.h"
 #include "fleetctl/convert/networks.h"
 #include "fleetctl/convert/passwords.h"
@@ -15,6 +16,7 @@
 #include "fleetctl/convert/variables.h"
 #include "units/file.h"
 #include "units/service.h"
+#include "units/xfleet.h"
 
 #define HOST_CHARACTERS WORD_CHARACTERS ".-"
 
@@ -159,7 +161,12 @@ void links_add_published(struct draft *d, struct node *item)
                 p, xstrndup(target, strlen(target) - (str_has_suffix(target, "/tcp") ? strlen("/tcp") : 0)))))
         return;
     d->has_host_port |= host[0] != '\0' || address[0] != '\0';
-    if (address[0] != '\0' && !matches_any(address, "0.0.0.0 127.* :: ::1 ?::? ?::1?"))
+    if (p->is_direct && !matches_any(address, "127.* ::1 ?::1?"))
+        draft_note(d, d->is_server ? NOTE_WARNING : NOTE_REMARK, item->at,
+                   "port %s is open to the internet%s", host[0] != '\0' ? host : target,
+                   d->is_server ? ": for the other services, expose is enough" : "");
+    if (address[0] != '\0' && draft_fleet_key(d, "MachineID") == NULL &&
+        !matches_any(address, "0.0.0.0 127.* :: ::1 ?::? ?::1?"))
         draft_note(d, can_stay(d) ? NOTE_WARNING : NOTE_BLOCKER, item->at,
                    "ports: only a machine with the address %s can run %s: %s MachineID=, or remove the "
                    "address from PublishPort=",
@@ -226,6 +233,16 @@ bool links_ports_differ(const struct draft *d)
     return !json_equal(ours, theirs);
 }
 
+/* Takes a value of Announce=. */
+static void add_announced(struct draft *d, const char *value, bool is_guess)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    xfleet_split_words(value, &words);
+    for (size_t i = 0; i < words.count; i++)
+        add_range(d, cut_last(d->project, words.items[i]), is_guess);
+}
+
 void links_read_ports(struct draft *d)
 {
     struct project *p = d->project;
@@ -233,6 +250,8 @@ void links_read_ports(struct draft *d)
     _cleanup_(strlist_done) struct strlist exposed = {0};
     json_t *unused;
 
+    NODE_FOREACH (item, draft_fleet_key(d, "Announce"))
+        add_announced(d, node_text(p, item), false);
     NODE_FOREACH (item, node_get(p, d->node, "expose"))
         add_exposed(d, item);
     NODE_FOREACH (item, node_get(p, d->node, "ports"))
@@ -503,6 +522,14 @@ static void find_server_ports(struct draft *d)
         add_known_ports(d, "postgres", strlen("postgres"));
 }
 
+/* Docker, or a secret that this computer lacks, may have named the ports. */
+static void keep_stored_ports(struct draft *d)
+{
+    if (d->stored != NULL && name_set_count(&d->ports) == 0)
+        UNIT_OPTION_FOREACH (option, d->stored, XFLEET_SECTION, "Announce")
+            add_announced(d, option->value, true);
+}
+
 /* ---- lines ---- */
 
 const char *links_port_name(const struct draft *d, const char *port)
@@ -552,8 +579,8 @@ static void announce(struct draft *d)
 {
     struct project *p = d->project;
     const bool is_routed = name_map_count(&d->routes) > 0,
-               is_offered =
-                   !d->has_other_network && (name_map_count(&p->services) > 1 || networks_shared(d) != NULL);
+               is_offered = !d->has_other_network &&
+                            (p->is_direct || name_map_count(&p->services) > 1 || networks_shared(d) != NULL);
     unsigned count = 0;
 
     if ((!is_offered && !is_routed) || name_set_count(&d->ports) == 0 || d->is_job || !fit_name(d, is_routed))
@@ -593,6 +620,8 @@ static const char *name_in_data(const struct draft *d)
 {
     if (!d->keeps_data || d->has_replicas || d->is_global || node_child(d->node, "uts") != NULL)
         return NULL;
+    if (d->stored != NULL && node_child(d->node, "hostname") == NULL)
+        return unit_file_get(d->stored, "Container", "HostName");
     return json_string_value(docker_config(d->container, "Hostname"));
 }
 
@@ -698,7 +727,7 @@ static void place(struct draft *d)
     const struct draft *anchor = draft_anchor(d);
     const struct position at = d->node->at;
 
-    if (anchor->has_replicas && d->has_data)
+    if (anchor->has_replicas && d->has_data && draft_fleet_key(d, "MachineID") == NULL)
         draft_note(d, anchor == d ? NOTE_WARNING : NOTE_BLOCKER, at,
                    "replicas of %s share their volumes only within one machine: add MachineID=, or use "
                    "shared storage",
@@ -712,6 +741,9 @@ static void keep_on_host(struct draft *d)
 {
     struct draft *anchor = draft_anchor(d);
 
+    if (draft_fleet_key(d, "MirrorIntervalSec") != NULL ||
+        draft_fleet_key(anchor, "MirrorIntervalSec") != NULL)
+        return;
     if (!can_stay(d) || (!d->has_host_port && !sees_host(d)))
         return;
     draft_add(anchor, d->node->at, IN_FLEET, "MachineID", d->project->machine_id);
@@ -752,6 +784,10 @@ static void note_unreachable(struct draft *d)
 void links_connect(struct project *p)
 {
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
+        d->own_port_count = name_set_count(&d->ports);
+        fleet_keys_tie(d);
+    }
+    NAME_MAP_FOREACH (struct draft, d, &p->services) {
         _cleanup_(name_set_done) struct name_set seen = {0};
 
         if (waits_for(d, d->node->key, &seen))
@@ -766,6 +802,7 @@ void links_connect(struct project *p)
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
         add_own_names(d);
         find_server_ports(d);
+        keep_stored_ports(d);
         announce(d);
         expose_on_host(d);
     }

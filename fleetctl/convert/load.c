@@ -10,6 +10,7 @@
 
 #include "base/directory.h"
 #include "base/file.h"
+#include "fleetctl/output/output.h"
 #include "fleetctl/program.h"
 
 #define DOCKER_MS   20000u
@@ -89,7 +90,7 @@ void compose_load(struct project *p, const char *path)
     char *real;
 
     p->read = read_path;
-    p->ask_docker = ask_docker;
+    p->ask_docker = p->is_direct ? NULL : ask_docker;
     p->machine_id = read_machine_id(p);
     p->environment = environ;
     p->output = p->output ?: "";
@@ -102,4 +103,47 @@ void compose_load(struct project *p, const char *path)
     p->real_directory = project_keep(p, real);
     p->name = basename(real);
     compose_convert(p, file_name);
+}
+
+/* Also creates the directories above 'path'. Appends all that is new to 'created'. */
+static int create(const char *path, const struct project_file *file, struct strlist *created)
+{
+    _cleanup_(closep) int fd = -1;
+
+    for (const char *slash = path; (slash = strchr(slash + 1, '/')) != NULL;) {
+        _cleanup_(freep) char *directory = xstrndup(path, (size_t)(slash - path));
+
+        if (mkdir(directory, slash[1] == '\0' ? file->mode | S_IRWXU : 0755) == 0)
+            strlist_add(created, directory);
+        else if (errno != EEXIST)
+            return -errno;
+    }
+    if (file->is_directory)
+        return 0;
+    fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, file->mode);
+    if (fd < 0)
+        return -errno;
+    strlist_add(created, path);
+    return file_write_all(fd, file->content.text, file->content.size);
+}
+
+bool compose_write(struct project *p, const char *directory)
+{
+    _cleanup_(strlist_done) struct strlist created = {0};
+
+    NAME_MAP_FOREACH (struct project_file, file, &p->files) {
+        const char *path =
+            project_text(p, "%s%s%s", directory, name_map_name(file), file->is_directory ? "/" : "");
+        const int r = create(path, file, &created);
+
+        if (r == 0)
+            continue;
+        print_error("Error: cannot create %s: %s; nothing is written, so choose another directory", path,
+                    strerror(-r));
+        for (size_t i = created.count; i-- > 0;)
+            if (remove(created.items[i]) < 0)
+                print_warning("cannot remove %s again: %s", created.items[i], strerror(errno));
+        return false;
+    }
+    return true;
 }

@@ -4,12 +4,12 @@
 #include "fleetctl/convert/merge.h"
 
 #include "fleetctl/convert/docker.h"
+#include "fleetctl/convert/placeholders.h"
 #include "fleetctl/convert/variables.h"
 
 /* ---- two mappings ---- */
 
-/* Gives "- NAME=VALUE" the form "NAME: VALUE". */
-static void make_map(struct project *p, struct node *node)
+void merge_make_map(struct project *p, struct node *node)
 {
     if (node->kind != NODE_LIST)
         return;
@@ -85,9 +85,9 @@ static void inherit(struct project *p, struct node *map, const struct node *base
             own->text = from->text;
             own->at = from->at;
         }
-        if (matches_any(own->key, "environment labels annotations sysctls depends_on networks")) {
-            make_map(p, own);
-            make_map(p, from);
+        if (matches_any(own->key, MERGED_AS_MAPS)) {
+            merge_make_map(p, own);
+            merge_make_map(p, from);
         }
         if (own->kind == NODE_MAP && from->kind == NODE_MAP)
             inherit(p, own, from);
@@ -103,9 +103,12 @@ static void inherit(struct project *p, struct node *map, const struct node *base
 
 /* ---- extends and include ---- */
 
-static struct node *load_named(struct project *p, const struct node *name)
+static struct node *load_named(struct project *p, struct node *name)
 {
-    struct node *root = node_load(p, project_locate(p, name->at, node_text(p, name)));
+    struct node *root;
+
+    placeholders_fill(p, name, false);
+    root = node_load(p, project_locate(p, name->at, node_text(p, name)));
 
     variables_expand(p, root);
     return root;
@@ -223,6 +226,13 @@ static struct node *load_override(struct project *p, const char *file_name)
 
             if (!project_read(p, name, false, &file))
                 continue;
+            if (p->is_direct) {
+                if (!name_set_has(&p->merged, name))
+                    name_set_add(
+                        &p->remarks,
+                        project_text(p, "%s is not merged: to merge it, name it after %s", name, file_name));
+                return NULL;
+            }
             name_set_add(
                 &p->warnings,
                 project_text(p, "%s is merged, as by docker compose: to leave it out, rename it", name));
@@ -239,7 +249,9 @@ static bool list_merged(struct project *p, const char *file_name)
 
     strlist_add_split(&paths, variable_get(p, "COMPOSE_FILE") ?: "",
                       *(separator[0] != '\0' ? separator : ":"));
-    if (paths.count == 0)
+    if (p->is_direct && paths.count > 1 + name_set_count(&p->merged))
+        name_set_add(&p->remarks, "COMPOSE_FILE is ignored: to merge its files, name them in the command");
+    if (paths.count == 0 || p->is_direct)
         return false;
     if (!streq(project_strip(p, "./", paths.items[0], ""), file_name) &&
         !streq(paths.items[0], project_text(p, "%s/%s", p->real_directory, file_name))) {
@@ -276,10 +288,11 @@ void merge_read_project(struct project *p, const char *file_name)
     for (size_t i = 0; i < count; i++)
         name = node_get(p, overrides[i], "name") ?: name;
     variables_expand(p, name);
+    placeholders_fill(p, name, false);
     p->name = variable_get(p, "COMPOSE_PROJECT_NAME") ?: name != NULL ? node_text(p, name) : p->name;
     variable_set(&p->variables, "COMPOSE_PROJECT_NAME", p->name, at);
     p->docker_name = docker_project_name(p, p->name);
-    p->name = project_label(p, project_text(p, "%.100s", p->name));
+    p->name = project_prefixed(p, project_label(p, project_text(p, "%.100s", p->name)));
     variables_expand(p, p->root);
     complete(p, p->root, 0);
     for (size_t i = 0; i < count; i++) {

@@ -5,5 +5,10 @@
 
 #include "fleetctl/convert/node.h"
 
+#define MERGED_AS_MAPS "environment labels annotations sysctls depends_on networks"
+
+/* Gives "- NAME=VALUE" the form "NAME: VALUE". */
+void merge_make_map(struct project *p, struct node *node);
+
 /* Loads the file, and its override file if it has one. Sets the project's root and name. */
 void merge_read_project(struct project *p, const char *file_name);

@@ -11,6 +11,8 @@
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/placeholders.h"
+#include "fleetctl/convert/secrets.h"
 #include "fleetctl/convert/variables.h"
 #include "units/credentials/uses.h"
 #include "units/files/manifest.h"
@@ -48,9 +50,11 @@ static const char *clean_path(struct project *p, const char *path, const char *p
 
 /* ---- files ---- */
 
-static void add_credential(struct draft *d, const struct mount *m, const char *credential,
-                           const char *options)
+static void add_credential(struct draft *d, const struct mount *m, const char *name,
+                           struct project_credential source, const char *options)
 {
+    const char *credential = secrets_add(d, m->at, m->target, name, source);
+
     if (strchr(m->target, ',') != NULL) /* The rest could name another credential. */
         project_fail(d->project, m->at, "the path of a secret cannot have a comma: rename it");
     name_set_add(&d->targets, m->target);
@@ -58,9 +62,20 @@ static void add_credential(struct draft *d, const struct mount *m, const char *c
               draft_quote(d, project_text(d->project, "%s,target=%s%s", credential, m->target, options)));
 }
 
-static const char *file_credential(struct project *p, const char *name, const char *path)
+static struct project_credential file_source(struct project *p, const char *path)
 {
-    return password_credential(p, name, (struct project_credential){.file = project_path(p, path)});
+    return (struct project_credential){.file = project_path(p, path)};
+}
+
+static void add_file_input(struct draft *d, const char *target, const struct project_file *file)
+{
+    char hash[FILE_HASH_SIZE];
+
+    file_hash(file->content.text ?: "", file->content.size, hash);
+    if (!file->is_directory)
+        draft_add_input(
+            d, project_text(d->project, "%s%s", (file->mode & S_IXUSR) != 0 ? "program" : "file", target),
+            hash);
 }
 
 static bool is_secret(struct project *p, const struct strbuf *content)
@@ -82,7 +97,7 @@ static bool is_secret_file(struct project *p, const char *path, const struct str
 
 static void add_secret_file(struct draft *d, const struct mount *m, const struct project_file *file)
 {
-    add_credential(d, m, file_credential(d->project, m->source, m->source),
+    add_credential(d, m, m->source, file_source(d->project, m->source),
                    (file->mode & 0100) != 0 ? ",mode=0555" : "");
 }
 
@@ -108,7 +123,8 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
         project_check_inside(p, m->source, &read);
     if (read.content.size > 0 && read.content.size <= SCANNED_MAX)
         defaults_read_text(d, m->at, m->source, read.content.text);
-    if (is_secret_file(p, m->source, &read.content)) {
+    if (is_secret_file(p, m->source, &read.content) ||
+        (read.content.size > 0 && secrets_find_stored(d, m->target) != NULL)) {
         if (read.content.size > (size_t)CREDENTIAL_SIZE_MAX)
             return project_text(p, "%s has a password or key, and is too large for a credential: split it",
                                 m->source);
@@ -120,6 +136,7 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
     }
     if (is_top)
         data_add_line(d, m, project_text(p, "./%s", to));
+    add_file_input(d, m->target, &read);
     file = NAME_MAP_ENSURE(&p->files, to, struct project_file);
     project_file_done(file);
     *file = read;
@@ -197,8 +214,9 @@ static void add_relative(struct draft *d, const struct mount *m)
                 "%s becomes a copy, and does not follow the changes in %s: if a service writes that file, "
                 "mount its directory",
                 m->source, written);
-    } else if (written == NULL && p->read(project_path(p, m->source), 0, &file) == 0 &&
-               data_has_files(&file) && data_can_send(p, m->source)) {
+    } else if (written == NULL && !data_is_imported(d, m) &&
+               p->read(project_path(p, m->source), 0, &file) == 0 && data_has_files(&file) &&
+               data_can_send(p, m->source)) {
         add_files(d, m);
     } else {
         data_add_directory(d, m);
@@ -310,6 +328,11 @@ static const char *read_mount(struct project *p, struct node *item, struct mount
         m->options = streq(m->options, ",nocopy") ? "" : m->options;
         type = BOUND_VOLUME;
     }
+    if (m->source[0] == '~' && p->is_direct)
+        project_fail(
+            p, m->at,
+            "%s depends on the user who applies the file: use a named volume, or a path in the project",
+            m->source);
     if (m->source[0] == '~')
         m->source = project_text(p, "%s%s", variable_get(p, "HOME") ?: "/root", m->source + 1);
     if (m->source[0] == '.' || (m->source[0] != '\0' && is_bind(type)))
@@ -447,19 +470,20 @@ static void add_content(struct draft *d, const struct mount *m, const char *cont
     file->mode = 0644;
     if (file->content.size == 0)
         strbuf_add(&file->content, content);
+    add_file_input(d, m->target, file);
     data_add_line(d, m, project_text(d->project, "./%s", path));
 }
 
-static const char *value_credential(struct project *p, struct node *definition)
+static struct project_credential value_source(struct project *p, struct node *definition)
 {
     const struct node *content = node_get(p, definition, "content");
-    const char *value = content != NULL ? node_text(p, content)
-                                        : variable_get(p, node_get_text(p, definition, "environment"));
+    const char *name = content == NULL ? node_get_text(p, definition, "environment") : "",
+               *value = content != NULL ? node_text(p, content) : variable_get(p, name);
 
-    return password_credential(
-        p, definition->key,
-        (struct project_credential){.value = value,
-                                    .hint = project_text(p, "the value of %s", definition->key)});
+    if (p->is_direct && name[0] != '\0')
+        value = placeholder_new(p, name, value, false);
+    return (struct project_credential){.value = value,
+                                       .hint = project_text(p, "the value of %s", definition->key)};
 }
 
 /* 'kind' is the top-level key of the definitions. A relative target is below 'directory'. */
@@ -492,8 +516,7 @@ static void add_defined(struct draft *d, struct node *item, const char *kind, co
                streq(passwords_mask(p, content.text), content.text) && !is_secret(p, &content)) {
         add_content(d, &m, content.text);
     } else {
-        add_credential(d, &m,
-                       file[0] != '\0' ? file_credential(p, name, file) : value_credential(p, definition),
+        add_credential(d, &m, name, file[0] != '\0' ? file_source(p, file) : value_source(p, definition),
                        project_text(p, "%s%s%s", option_of(p, map, "uid", "uid="),
                                     option_of(p, map, "gid", "gid="), mode_of(p, map, "mode")));
     }

@@ -10,6 +10,7 @@
 #include "fleetctl/convert/variables.h"
 #include "units/quadlet/values.h"
 #include "units/service.h"
+#include "units/xfleet.h"
 
 #define NETWORKS_MAX 8u /* Shared ones of a service. */
 /* Most services on such a network are there only for the proxy. */
@@ -145,7 +146,7 @@ const char *networks_shared(struct draft *d)
 
 static const char *service_of(struct project *p, const char *network, const char *host)
 {
-    return project_label(p, project_text(p, "%.22s-%.40s", network, host));
+    return project_label(p, project_text(p, "%.22s-%.40s", project_prefixed(p, network), host));
 }
 
 void networks_announce(struct draft *d)
@@ -197,10 +198,29 @@ static void need_neighbour(struct draft *d, const struct variable *network)
     p->needs_service_network = true;
 }
 
+/* Docker, or a secret that this computer lacks, may have named the other project's service. */
+static void keep_stored_needs(struct draft *d)
+{
+    _cleanup_(strlist_done) struct strlist networks = {0};
+
+    list_shared(d, &networks);
+    UNIT_OPTION_FOREACH (option, d->stored, XFLEET_SECTION, "Needs")
+        for (size_t i = 0; i < networks.count && strchr(option->value, ':') != NULL; i++) {
+            const char *host = strchr(option->value, ':') + 1;
+
+            if (streq(option->value, project_text(d->project, "-%s:%s",
+                                                  service_of(d->project, networks.items[i], host), host)))
+                variable_set(&d->neighbours, host, project_text(d->project, "%s", networks.items[i]),
+                             d->node->at);
+        }
+}
+
 void networks_need_neighbours(struct draft *d)
 {
     const char *shared = networks_shared(d);
 
+    if (d->stored != NULL)
+        keep_stored_needs(d);
     NAME_MAP_FOREACH (struct variable, network, &d->neighbours)
         need_neighbour(d, network);
     if (shared != NULL)

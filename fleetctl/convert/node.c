@@ -194,6 +194,25 @@ void node_clear(struct node *node)
     node->first = node->last = NULL;
 }
 
+void node_sort(struct node *node)
+{
+    struct node *rest = node != NULL && node->kind == NODE_MAP ? TAKE_PTR(node->first) : NULL;
+
+    while (rest != NULL) {
+        struct node *child = rest, **place = &node->first;
+
+        rest = rest->next;
+        while (*place != NULL && strcmp((*place)->key, child->key) <= 0)
+            place = &(*place)->next;
+        child->next = *place;
+        *place = child;
+    }
+    for (struct node *child = node != NULL ? node->first : NULL; child != NULL; child = child->next) {
+        node_sort(child);
+        node->last = child;
+    }
+}
+
 struct node *node_child(const struct node *map, const char *key)
 {
     struct node *child = map != NULL && map->kind == NODE_MAP ? map->first : NULL;

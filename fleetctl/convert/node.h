@@ -29,6 +29,7 @@ void node_add_copy(struct project *p, struct node *parent, const struct node *ch
 
 /* All further functions accept NULL as a node. */
 void node_clear(struct node *node);
+void node_sort(struct node *node); /* Sorts the keys of all maps in the tree. Equal keys keep their order. */
 struct node *node_child(const struct node *map, const char *key);
 
 /* Follows keys with dots between them. NULL: a key is missing, or has no value. */

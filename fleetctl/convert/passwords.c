@@ -42,6 +42,11 @@ static bool is_password_name(const char *name, size_t size)
     return false;
 }
 
+bool password_is_name(const char *name)
+{
+    return is_password_name(name, strlen(name));
+}
+
 /* Switches and paths are settings, as in ALLOW_EMPTY_PASSWORD=yes and TLS_KEY=/etc/web.key. */
 static bool is_setting(const char *value, size_t size)
 {
@@ -201,8 +206,7 @@ bool passwords_learn(struct project *p, const char *name, const char *value)
 {
     bool found = false;
 
-    if ((is_password_name(name, strlen(name)) || looks_like_password(name, value)) &&
-        !is_setting(value, strlen(value))) {
+    if ((password_is_name(name) || looks_like_password(name, value)) && !is_setting(value, strlen(value))) {
         record(p, value);
         return true;
     }
@@ -222,7 +226,8 @@ bool passwords_learn(struct project *p, const char *name, const char *value)
 void passwords_except(struct project *p, const char *text)
 {
     NAME_MAP_FOREACH (struct password, password, &p->passwords)
-        if (strstr(text, name_map_name(password)) != NULL)
+        if (strstr(text, name_map_name(password)) != NULL &&
+            !str_has_prefix(name_map_name(password), PLACEHOLDER_PREFIX))
             password->is_distinct = false;
 }
 

@@ -5,6 +5,9 @@
 
 #include "fleetctl/convert/project.h"
 
+/* Whether a variable of this name has a password, unless its value is a switch or a path. */
+bool password_is_name(const char *name);
+
 /* Records the passwords in a variable, or in a script if 'name' is "". Returns whether it has any. */
 bool passwords_learn(struct project *p, const char *name, const char *value);
 

@@ -9,6 +9,8 @@
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/placeholders.h"
+#include "fleetctl/convert/secrets.h"
 #include "fleetctl/convert/variables.h"
 #include "units/quadlet/values.h"
 
@@ -106,6 +108,26 @@ static void read_environment_file(struct draft *d, struct node *item)
                    path);
 }
 
+/* A name without a value takes that of the shell or of .env. Compose leaves it out if these have none, but a
+ * stored unit must not lose a variable because another computer applies the file. */
+static const char *inherited_value(struct draft *d, const char *name)
+{
+    struct project *p = d->project;
+    _cleanup_(strlist_done) struct strlist stored = {0};
+    const char *value = variable_get(p, name);
+    bool is_needed = value != NULL || password_is_name(name) || secrets_find_stored(d, name) != NULL;
+
+    if (!p->is_direct)
+        return value;
+    if (d->stored != NULL)
+        quadlet_list(d->stored, "Container", "Environment", &stored);
+    for (size_t i = 0; i < stored.count; i++)
+        is_needed |= str_has_prefix(stored.items[i], name) && stored.items[i][strlen(name)] == '=';
+    if (!is_needed)
+        name_set_add(&p->defaulted, name);
+    return is_needed ? variable_hide(p, name, value, false) : NULL;
+}
+
 void process_read_variables(struct draft *d)
 {
     struct project *p = d->project;
@@ -116,7 +138,7 @@ void process_read_variables(struct draft *d)
     NODE_FOREACH (item, environment) {
         const char *value, *name = node_pair(p, environment, item, &value);
 
-        value = value ?: variable_get(p, name);
+        value = value ?: inherited_value(d, name);
         if (value == NULL)
             name_map_remove(&d->environment, name_map_get(&d->environment, name));
         else if (project_spend(p, item->at, strlen(value)))
@@ -170,11 +192,22 @@ void process_add_environment(struct draft *d)
 
     NAME_MAP_FOREACH (struct variable, variable, &d->environment) {
         const char *name = name_map_name(variable), *value = variable->value;
+        const struct project_credential source = placeholders_resolve(p, value);
+        const bool was_secret = secrets_find_stored(d, name) != NULL;
 
-        if (passwords_learn(p, name, value) || passwords_are_in(p, value, strlen(value))) {
+        if (!was_secret && source.unset != NULL && streq(source.value ?: "?", "")) {
+            draft_note(d, NOTE_WARNING, variable->at, "%s is empty: if it needs a value, set %s", name,
+                       source.unset);
+            value = "";
+        }
+        if (passwords_learn(p, name, value) || passwords_are_in(p, value, strlen(value)) ||
+            (was_secret && value[0] != '\0')) {
+            draft_add_input(d, project_text(p, "secret/%s", name), secrets_outline(p, value));
             add_secret(d, variable->at,
-                       password_credential(p, name, (struct project_credential){.value = value}), name);
+                       secrets_add(d, variable->at, name, name, (struct project_credential){.value = value}),
+                       name);
         } else {
+            draft_add_input(d, project_text(p, "environment/%s", name), value);
             draft_add(d, variable->at, IN_OWN, "Environment",
                       draft_quote(d, project_text(p, "%s=%s", name, value)));
         }
@@ -183,16 +216,30 @@ void process_add_environment(struct draft *d)
 
 /* ---- commands ---- */
 
-/* Gives the container a variable with the password, and returns its name. */
-static const char *variable_with(struct draft *d, const struct node *node, const char *password)
+static const char *variable_named(struct project *p, const char *label)
 {
-    struct project *p = d->project;
-    const char *credential = password_credential(p, project_text(p, "%s-password", d->node->key),
-                                                 (struct project_credential){.value = password});
-    char *name = project_text(p, "SECRET_%s", credential + strlen(p->name) + 1);
+    char *name = project_text(p, "SECRET_%s", label);
 
     for (char *c = name; *c != '\0'; c++)
         *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+    return name;
+}
+
+/* Gives the container a variable with the password, and returns its name. 'number' counts those of the
+ * script. */
+static const char *variable_with(struct draft *d, const struct node *node, const char *password,
+                                 unsigned number)
+{
+    struct project *p = d->project;
+    const char *label = name_map_get(&p->placeholders, password) != NULL
+                            ? placeholders_show(p, password)
+                            : project_text(p, "%s-%u", node->key, number),
+               *name = variable_named(p, project_label(p, label)),
+               *credential = secrets_add(d, node->at, name, project_text(p, "%s-password", d->node->key),
+                                         (struct project_credential){.value = password});
+
+    if (!p->is_direct)
+        name = variable_named(p, credential + strlen(p->name) + 1);
     add_secret(d, node->at, credential, name);
     return name;
 }
@@ -202,6 +249,7 @@ static const char *without_passwords(struct draft *d, const struct node *node, c
 {
     struct project *p = d->project;
     struct strbuf result = {0};
+    unsigned count = 0;
     char quote = '\0';
 
     for (const char *c = script; *c != '\0';) {
@@ -212,7 +260,7 @@ static const char *without_passwords(struct draft *d, const struct node *node, c
                         quote == '"'    ? "${%s}"
                         : quote == '\'' ? "'\"$%s\"'"
                                         : "\"$%s\"",
-                        variable_with(d, node, project_keep(p, xstrndup(c, size))));
+                        variable_with(d, node, project_keep(p, xstrndup(c, size)), ++count));
         } else {
             size = *c == '\\' && quote != '\'' && c[1] != '\0' ? 2 : 1;
             if (*c == quote)
@@ -232,13 +280,16 @@ static bool has_password(struct project *p, const char *text)
 }
 
 /* Only a shell can put a variable into a command. These images have one, and a known entry point. */
-static bool can_wrap(const char *image)
+static bool can_wrap(const struct draft *d, const char *image)
 {
     static const char *const images[] = {"docker.io/library/redis", "docker.io/redis",
                                          "docker.io/valkey/valkey"};
     _cleanup_(freep) char *repository = quadlet_repository(image);
 
-    return STR_INDEX(images, repository) >= 0;
+    /* A direct conversion cannot ask Docker, so it takes the name for a copy in another registry. */
+    return STR_INDEX(images, repository) >= 0 ||
+           (d->project->is_direct && matches_any(basename(repository), "redis valkey") &&
+            strstr(repository, "bitnami") == NULL);
 }
 
 /* A shell drops variables with other names than its own. A password with escapes would not be found again. */
@@ -282,7 +333,7 @@ void process_add_command(struct draft *d, const char *image)
     process_read_words(d, entrypoint, &words);
     first_argument = words.count;
     process_read_words(d, command, &words);
-    if (entrypoint == NULL && d->image == NULL && can_wrap(image) && !strlist_has(&words, "-c") &&
+    if (entrypoint == NULL && d->image == NULL && can_wrap(d, image) && !strlist_has(&words, "-c") &&
         has_password(p, as_script(p, &words, 0))) {
         char *script = xasprintf("exec docker-entrypoint.sh %s", as_script(p, &words, 0));
 

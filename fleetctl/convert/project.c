@@ -118,6 +118,11 @@ char *project_label(struct project *p, const char *text)
     return project_keep(p, label.size > 0 ? label.text : xstrdup("app"));
 }
 
+const char *project_prefixed(struct project *p, const char *name)
+{
+    return p->preview != NULL ? project_text(p, "%s-%s", p->preview, name) : name;
+}
+
 /* The number depends only on the namesakes, so set-credential --compose comes to the same names. */
 const char *project_name(struct project *p, const char *kind, const char *text)
 {
@@ -129,6 +134,9 @@ const char *project_name(struct project *p, const char *kind, const char *text)
 
         if (name_set_add(&p->names, key))
             return project_keep(p, TAKE_PTR(name));
+        if (p->is_direct && !streq(kind, "password")) /* An edit could give the number to the other one. */
+            project_fail(p, (struct position){p->file_name, 0},
+                         "%s and another %s would both be named %s: rename one", text, kind, stem);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "base/name_map.h"
 #include "base/name_set.h"
 #include "base/str.h"
+#include "units/file.h"
 
 #define COMPOSE_FILE_MAX     ((size_t)1 << 20) /* Bytes of a Compose or environment file. */
 #define COMPOSE_EXPANDED_MAX ((size_t)8 << 20) /* Bytes of them all, with aliases and variables expanded. */
@@ -21,6 +22,8 @@
 #define DIGITS          "0123456789"
 #define LOWER_CASE      "abcdefghijklmnopqrstuvwxyz"
 #define WORD_CHARACTERS DIGITS LOWER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
+
+#define PLACEHOLDER_PREFIX "fleet0variable0" /* placeholders.h */
 
 struct position {
     const char *file;
@@ -43,6 +46,12 @@ struct project_credential {
     const char *value; /* NULL: the Compose file does not have it. */
     const char *file;  /* This file has the value; NULL: none has. */
     const char *hint;  /* Without both: what the user must enter. */
+
+    /* Only in a direct conversion. */
+    const char *unset;            /* This variable is not set, so 'value' is NULL, or has its default. */
+    const char *outline, *target; /* secrets.h */
+    const struct draft *service;
+    struct position at;
 };
 
 struct project {
@@ -58,6 +67,12 @@ struct project {
     const char *machine_id;     /* Of this computer; NULL: it is no member of a cluster. */
     const char *name;           /* At first the directory's name. */
     struct name_map *recipes;   /* builds_recipes(); NULL: the user builds the images. */
+
+    /* The caller sets these for a direct conversion, which "apply" repeats for each release. Its result must
+     * not depend on the computer (docs/design/compose.md). The caller also fills 'merged'. */
+    bool is_direct;
+    const char *preview; /* The name of --as, or NULL. */
+    const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
 
     /* The results. */
     const char *error;
@@ -95,6 +110,7 @@ struct project {
     struct name_map services;   /* Name in the Compose file -> struct draft */
     struct name_map volumes;    /* Name or path in the Compose file -> struct draft */
     struct name_set names;      /* The results of project_name(), with their kinds. */
+    struct name_map placeholders;
     struct strlist texts;
     size_t expanded_size, copied_size;
 };
@@ -131,6 +147,9 @@ const char *project_strip(struct project *p, const char *prefix, const char *tex
 char *project_lower(struct project *p, const char *text);
 /* The text in lower case, with hyphens for the characters that a service's name cannot have. */
 char *project_label(struct project *p, const char *text);
+/* The name, with that of a preview before it. */
+const char *project_prefixed(struct project *p, const char *name);
+
 /* "PROJECT-TEXT", with a number if another thing of this kind has that name. */
 const char *project_name(struct project *p, const char *kind, const char *text);
 

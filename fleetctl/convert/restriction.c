@@ -74,7 +74,7 @@ void restriction_add(struct draft *d)
 {
     const char *obstacle;
 
-    if (name_set_has(&d->lines[IN_OWN], "Network=none"))
+    if (name_set_has(&d->lines[IN_OWN], "Network=none") || draft_fleet_key(d, "RestrictServices") != NULL)
         return;
     obstacle = find_obstacle(d);
     if (obstacle == NULL)

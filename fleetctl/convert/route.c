@@ -88,8 +88,13 @@ void route_ask_password(struct draft *d, struct route *route, const char *users)
     if (name == NULL) {
         name = project_name(p, "password", d->node->key);
         *NAME_MAP_ENSURE(&p->credentials, project_text(p, "publish.password.%s", name),
-                         struct project_credential) = (struct project_credential){
-            .value = value, .hint = project_text(p, "USER:PASSWORD of %s", d->name)};
+                         struct project_credential) =
+            (struct project_credential){.service = d,
+                                        .at = route->at,
+                                        .target = "the password of its route",
+                                        .outline = "***",
+                                        .value = value,
+                                        .hint = project_text(p, "USER:PASSWORD of %s", d->name)};
     }
     if (!is_usable)
         draft_note(d, NOTE_BLOCKER, route->at,

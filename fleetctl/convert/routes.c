@@ -79,25 +79,53 @@ static void read_virtual_hosts(struct draft *d)
     }
 }
 
+static bool add_url(struct draft *d, struct position at, const char *url, const char *port)
+{
+    struct route route = {
+        .at = at, .port = port, .is_option = true, .is_https = str_has_prefix(url, "https:")};
+
+    if (!matches_any(url, "http://?* https://?*"))
+        return false;
+    url = strchr(url, '/') + 2;
+    route.path = strchrnul(url, '/');
+    route.host = project_keep(d->project, xstrndup(url, (size_t)(route.path - url)));
+    route_add(d, &route);
+    return true;
+}
+
+/* URL [PORT]. With the user's own Announce, PORT is one of its names, and the line stays as it is. */
+static void read_publish_key(struct draft *d)
+{
+    struct project *p = d->project;
+
+    NODE_FOREACH (item, draft_fleet_key(d, "Publish")) {
+        char *rest = project_text(p, "%s", node_text(p, item));
+        const char *url = strsep(&rest, " "), *port = rest != NULL ? rest + strspn(rest, " p") : NULL;
+
+        if (draft_fleet_key(d, "Announce") != NULL && d->ports.first != NULL)
+            port = project_text(p, "%s", d->ports.first->name);
+        if ((url[0] != '\0' || rest != NULL) && !add_url(d, item->at, url, port))
+            project_fail(p, item->at,
+                         "Publish of %s needs a URL and perhaps a port, as in \"https://example.com 8080\"",
+                         d->node->key);
+    }
+}
+
+static bool has_own_guard(const struct draft *d)
+{
+    return draft_fleet_key(d, "PublishPassword") != NULL || draft_fleet_key(d, "PublishAllow") != NULL;
+}
+
 /* SERVICE[:PORT]=URL */
 static void read_option(struct project *p, const char *text)
 {
     char *url = project_keep(p, xstrdup(text)), *port = strsep(&url, "=");
     struct draft *d = name_map_get(&p->services, strsep(&port, ":"));
-    struct route route = {.port = port, .is_option = true};
 
-    if (d == NULL || url == NULL || !matches_any(url, "http://?* https://?*")) {
+    if (d == NULL || url == NULL || !add_url(d, d->node->at, url, port))
         project_fail(
             p, (struct position){project_text(p, "--publish=%s", text), 0},
             "expected a service of the Compose file and its URL, as in --publish=web=https://example.com");
-        return;
-    }
-    route.at = d->node->at;
-    route.is_https = str_has_prefix(url, "https:");
-    url = strchr(url, '/') + 2;
-    route.path = strchrnul(url, '/');
-    route.host = project_keep(p, xstrndup(url, (size_t)(route.path - url)));
-    route_add(d, &route);
 }
 
 /* The port of the service's other routes, or else its only one, or else that of a well-known image. */
@@ -142,8 +170,14 @@ static void settle_ports(struct draft *d)
         if (route->redirect != NULL)
             continue;
         if (parse_unsigned(route->port ?: usual, 1, UINT16_MAX, &number) < 0) {
-            route_refuse(d, route->at, "its port is unknown: convert with --publish=%s:PORT=URL",
-                         d->node->key);
+            if (d->project->is_direct || draft_fleet_key(d, "Publish") != NULL)
+                route_refuse(d, route->at,
+                             "its port is unknown: write it behind the URL, as in x-fleet: {Publish: "
+                             "\"http%s://%s%s 8080\"}",
+                             route->is_https ? "s" : "", route->host, route->path);
+            else
+                route_refuse(d, route->at, "its port is unknown: convert with --publish=%s:PORT=URL",
+                             d->node->key);
             route->port = NULL;
             continue;
         }
@@ -165,7 +199,8 @@ static void check_expected_login(struct draft *d)
     const struct variable *sign = proxy_find_expected_login(d);
 
     NAME_MAP_FOREACH (struct route, route, &d->routes)
-        if (sign != NULL && (route->is_option || name_map_count(&d->project->proxies) == 0))
+        if (sign != NULL && !has_own_guard(d) &&
+            (route->is_option || name_map_count(&d->project->proxies) == 0))
             route_refuse(d, sign->at,
                          "%s leaves the login to a proxy whose rules are unknown: turn on the service's own "
                          "login, or add PublishPassword=",
@@ -177,6 +212,8 @@ void routes_read(struct project *p)
     proxy_find_others(p);
     for (size_t i = 0; p->urls != NULL && i < p->urls->count; i++)
         read_option(p, p->urls->items[i]);
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        read_publish_key(d);
     traefik_read(p);
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
         caddy_read(d);
@@ -188,7 +225,7 @@ void routes_read(struct project *p)
         const char *why = proxy_find_protection(proxy);
 
         NAME_MAP_FOREACH (struct draft, d, &p->services)
-            if (why != NULL && name_map_count(&d->routes) > 0)
+            if (why != NULL && !has_own_guard(d) && name_map_count(&d->routes) > 0)
                 route_refuse(d, proxy->node->at, "%s: add its equivalent, such as PublishAllow=", why);
     }
 }
@@ -312,10 +349,15 @@ void routes_write(struct draft *d)
     _cleanup_(name_set_done) struct name_set lines = {0};
 
     NAME_MAP_FOREACH (struct route, route, &d->routes) {
-        check_url(d, route);
-        check_unique(d, route);
+        /* The key replaces the URLs of labels, but their protections stay. */
+        const bool counts = route->is_option || draft_fleet_key(d, "Publish") == NULL;
+
+        if (counts) {
+            check_url(d, route);
+            check_unique(d, route);
+        }
         check_guards(d, route);
-        if (route->redirect != NULL || !is_redundant(d, route))
+        if (counts && (route->redirect != NULL || !is_redundant(d, route)))
             name_set_add(&lines, line_of(d, route));
         for (size_t i = 0; i < route->guard_count && route->redirect == NULL; i++) {
             const char *value = strchr(route->guards[i], '=') + 1;

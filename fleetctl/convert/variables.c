@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/placeholders.h"
 
 #define BLANKS " \t"
 
@@ -25,6 +26,8 @@ const char *variable_get(struct project *p, const char *name)
 {
     const struct variable *variable = name_map_get(&p->variables, name);
 
+    if (p->is_direct && streq(name, "PWD"))
+        return p->real_directory;
     for (char **entry = p->environment; *entry != NULL; entry++)
         if (str_has_prefix(*entry, name) && (*entry)[strlen(name)] == '=') {
             if (!matches_any(name, "HOME PWD") && name[0] > '9' &&
@@ -50,13 +53,13 @@ static const char *modify(struct expansion *e, const char *name, const char *val
 
         e->next += has_colon + 1;
         word = expand(e, depth + 1, counts && is_taken);
-        if (counts && is_taken && sign == '?')
+        if (counts && is_taken && sign == '?' && !e->project->is_direct)
             project_fail(e->project, e->at,
                          "the variable %s is required (%s): set it in .env or in the environment", name,
                          word[0] != '\0' ? word : "it has no value");
         if (counts && value == NULL)
             name_set_add(&e->project->defaulted, name);
-        value = is_taken ? word : value ?: "";
+        value = !is_taken ? value ?: "" : sign != '?' ? word : NULL;
     }
     if (*e->next == '}' && name[0] != '\0')
         e->next++;
@@ -64,6 +67,24 @@ static const char *modify(struct expansion *e, const char *name, const char *val
         project_fail(e->project, e->at,
                      "invalid interpolation: write ${NAME} or ${NAME:-DEFAULT}, or $$ for a dollar sign");
     return value;
+}
+
+const char *variable_reveal(struct project *p, const char *name)
+{
+    const char *value = variable_get(p, name);
+
+    return value != NULL ? placeholders_resolve(p, value).value : NULL;
+}
+
+const char *variable_hide(struct project *p, const char *name, const char *value, bool is_default)
+{
+    if (value != NULL &&
+        (streq(name, "PWD") || (is_default && strstr(value, PLACEHOLDER_PREFIX) != NULL) ||
+         !(value[0] == '\0' ? password_is_name(name)
+                            : passwords_learn(p, name, value) || strstr(value, PLACEHOLDER_PREFIX) != NULL)))
+        return value;
+    name_set_remove(&p->defaulted, name); /* Its credential gets a message. */
+    return placeholder_new(p, name, value, is_default);
 }
 
 /* Reads from behind a "$". */
@@ -75,17 +96,21 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
     _cleanup_(freep) char *name =
         xstrndup(start, isdigit((unsigned char)*start) ? 0 : strspn(start, WORD_CHARACTERS));
     const struct variable *local = e->locals != NULL ? name_map_get(e->locals, name) : NULL;
-    const char *value;
+    const char *own, *value;
+    bool is_switch;
 
     if (!has_braces && name[0] == '\0') {
         e->next += *e->next == '$';
         return "$";
     }
-    value = variable_get(p, name) ?: local != NULL ? local->value : NULL;
+    own = value = variable_get(p, name) ?: local != NULL ? local->value : NULL;
     e->next = start + strlen(name);
+    is_switch = has_braces && e->next[*e->next == ':'] == '+';
     if (has_braces)
         value = modify(e, name, value, depth, counts);
-    if (counts && value == NULL && name_set_add(&p->unset, name))
+    if (counts && p->is_direct && !is_switch)
+        value = variable_hide(p, name, value, value != own);
+    if (counts && value == NULL && p->error == NULL && name_set_add(&p->unset, name))
         name_set_add(&p->warnings,
                      project_text(p,
                                   "%s: the variable %s is not set, and is replaced by an empty string: to "

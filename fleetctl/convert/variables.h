@@ -14,6 +14,12 @@ void variable_set(struct name_map *variables, const char *name, const char *valu
 /* From the environment, or else from .env. NULL: it is not set. */
 const char *variable_get(struct project *p, const char *name);
 
+/* The same without placeholders. */
+const char *variable_reveal(struct project *p, const char *name);
+
+/* For a direct conversion: the value, or a placeholder if it is secret or NULL. */
+const char *variable_hide(struct project *p, const char *name, const char *value, bool is_default);
+
 /* Replaces the variables in all values of the tree. */
 void variables_expand(struct project *p, struct node *node);
 

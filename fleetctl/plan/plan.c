@@ -106,7 +106,7 @@ static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_r
     if (r < 0)
         return ctl_fail(&err, r, "Error planning");
     json_object_update(body, request->change.more);
-    json_object_set(body, "units", request->units);
+    json_object_set_new(body, "units", apply_request_trial_units(request));
     return CTL_EXIT_DONE;
 }
 

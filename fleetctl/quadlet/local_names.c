@@ -76,8 +76,8 @@ int local_names_check(const char *path, struct err *err)
     const char *refusal = quadlet_refusal(quadlet_kind_of(path));
 
     if (is_compose_file(path))
-        refusal = "fleet does not read Compose files; convert it to Quadlet files with \"podlet compose\" "
-                  "(see docs/guide/containers.md, \"From a Compose file\")";
+        refusal =
+            "only apply, diff, verify and plan read a Compose file, and only if you name the file itself";
     return refusal != NULL ? err_set(err, -EINVAL, "%s", refusal) : 0;
 }
 

@@ -10,6 +10,8 @@
 #include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/ssh.h"
+#include "fleetctl/compose/credentials.h"
+#include "fleetctl/compose/source.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
@@ -59,12 +61,15 @@ static int report_removed(const struct ctl *ctl, const struct apply_files *files
     return code;
 }
 
-static int follow(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
+static int follow(struct ctl *ctl, const struct apply_request *request)
 {
+    const struct apply_files *files = &request->files;
+    const json_t *replies = request->change.replies;
     _cleanup_(goals_done) struct goals goals = {0};
     int code;
 
     goals_init(&goals, ctl, ROLLOUT_KIND_UPDATE);
+    goals.urls_must_serve = request->compose != NULL;
     code = apply_outcome_sort(&goals, files, replies);
     apply_outcome_add_file_goals(&goals, files, replies);
     if (!ctl->options.no_block)
@@ -84,7 +89,7 @@ static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_
         return code;
     /* Scripts of earlier versions must keep working, and --as is newer than they are. */
     request->is_strict = !ctl->options.force && request->files.directories.count > 0 &&
-                         (ctl->options.as != NULL || terminal_has_person());
+                         (ctl->options.as != NULL || request->compose != NULL || terminal_has_person());
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
         r = apply_request_prepare(request, ctl, level, &err);
@@ -118,12 +123,16 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
     apply_files_close(&request.files);
     is_accepted = code == CTL_EXIT_DONE;
     if (is_accepted && ctl->options.dry_run) {
+        if (request.compose != NULL)
+            compose_print_credentials(request.compose);
         code = apply_outcome_print_plan(ctl, &request);
         print_command(ctl, args, request.change.version);
     } else if (is_accepted) {
-        code = follow(ctl, &request.files, request.change.replies);
+        code = follow(ctl, &request);
         if (code == CTL_EXIT_DONE && ctl->options.install)
             code = addon_open_ports(ctl, &request.files);
+        if (request.compose != NULL && code == CTL_EXIT_DONE)
+            compose_credentials_tidy(request.compose);
     }
     apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
     return code;

@@ -3,56 +3,9 @@
  */
 #include <config.h>
 
-#include <fcntl.h>
-#include <sys/stat.h>
-
-#include "base/file.h"
 #include "fleetctl/convert/load.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
-
-/* Also creates the directories above 'path'. Appends all that is new to 'created'. */
-static int create(const char *path, const struct project_file *file, struct strlist *created)
-{
-    _cleanup_(closep) int fd = -1;
-
-    for (const char *slash = path; (slash = strchr(slash + 1, '/')) != NULL;) {
-        _cleanup_(freep) char *directory = xstrndup(path, (size_t)(slash - path));
-
-        if (mkdir(directory, slash[1] == '\0' ? file->mode | S_IRWXU : 0755) == 0)
-            strlist_add(created, directory);
-        else if (errno != EEXIST)
-            return -errno;
-    }
-    if (file->is_directory)
-        return 0;
-    fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, file->mode);
-    if (fd < 0)
-        return -errno;
-    strlist_add(created, path);
-    return file_write_all(fd, file->content.text, file->content.size);
-}
-
-static bool write_files(struct project *p, const char *directory)
-{
-    _cleanup_(strlist_done) struct strlist created = {0};
-
-    NAME_MAP_FOREACH (struct project_file, file, &p->files) {
-        const char *path =
-            project_text(p, "%s%s%s", directory, name_map_name(file), file->is_directory ? "/" : "");
-        const int r = create(path, file, &created);
-
-        if (r == 0)
-            continue;
-        print_error("Error: cannot create %s: %s; nothing is written, so choose another directory", path,
-                    strerror(-r));
-        for (size_t i = created.count; i-- > 0;)
-            if (remove(created.items[i]) < 0)
-                print_warning("cannot remove %s again: %s", created.items[i], strerror(errno));
-        return false;
-    }
-    return true;
-}
 
 static void print_results(struct project *p)
 {
@@ -98,7 +51,7 @@ int verb_convert(struct ctl *ctl, const struct strlist *args)
         print_warning("%s", warning->name);
     if (p.error != NULL)
         return ctl_error("Error: %s", p.error);
-    if (!write_files(&p, p.output))
+    if (!compose_write(&p, p.output))
         return CTL_EXIT_FAILED;
     print_results(&p);
     return name_set_count(&p.blockers) > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;

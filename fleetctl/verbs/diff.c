@@ -6,6 +6,8 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/compose/messages.h"
+#include "fleetctl/compose/source.h"
 #include "fleetctl/files/unit_diff.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/revisions.h"
@@ -26,8 +28,10 @@ static void print_release(const struct unit_file *stored, const struct apply_fil
     fflush(stdout);
 }
 
-static int compare(struct cluster_units *stored, const struct apply_file *file)
+static int compare(struct cluster_units *stored, const struct apply_file *file, struct compose *compose)
 {
+    _cleanup_(freep) char *source =
+        compose != NULL ? compose_reword(file->local->path, &compose->project) : NULL;
     _cleanup_(freep) char *text = unit_file_serialize(file->local->file, NULL), *old_text = NULL,
                           *label = NULL;
     _cleanup_(unit_file_freep) struct unit_file *options = NULL;
@@ -50,7 +54,7 @@ static int compare(struct cluster_units *stored, const struct apply_file *file)
     label = xasprintf("%s (%s)", file->name, unit != NULL ? "stored" : "not stored");
     return unit_diff_print(
         stored->ctl, &(struct diff_side){.label = label, .text = unit != NULL ? old_text : ""},
-        &(struct diff_side){.label = file->local->path, .text = text, .tree = &file->local->tree});
+        &(struct diff_side){.label = source ?: file->local->path, .text = text, .tree = &file->local->tree});
 }
 
 static int worse(int a, int b)
@@ -116,7 +120,10 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
     }
     apply_request_preview(&request, ctl, level);
     for (i = 0; i < request.files.count; i++)
-        code = worse(code, compare(&stored, &request.files.items[i]));
+        code = worse(code, compare(&stored, &request.files.items[i], request.compose));
+    if (request.compose != NULL &&
+        (compose_print_credentials(request.compose) || request.compose->is_refused))
+        code = worse(code, DIFF_OTHER);
     json_array_foreach (request.change.replies, i, unit) {
         apply_request_print_effect(unit);
         if (ctl_api_flag(unit, "destroyed"))

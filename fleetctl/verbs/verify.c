@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* verify: checks whether fleet will accept unit files, like "systemd-analyze verify" for systemd. Without
- * --fatal-warnings, the exit status depends only on the files. (The first fleet's verb of this name checked
- * signatures, and later only printed that it no longer did.) */
+ * --fatal-warnings, the exit status depends only on the files, and on the objections to a Compose file. (The
+ * first fleet's verb of this name checked signatures, and later only printed that it no longer did.) */
 #include <config.h>
 
 #include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/changes/peer_graph.h"
+#include "fleetctl/compose/state.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 
@@ -66,5 +67,7 @@ int verb_verify(struct ctl *ctl, const struct strlist *args)
     apply_request_preview(&request, ctl, level);
     JSON_FOREACH (unit, request.change.replies)
         apply_request_print_effect(unit);
+    if (request.compose != NULL && request.compose->is_refused)
+        return CTL_EXIT_FAILED;
     return ctl->options.fatal_warnings && output_warning_count() > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }

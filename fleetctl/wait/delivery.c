@@ -92,6 +92,7 @@ struct site {
     const char *unit;
     const json_t *answer; /* Of GET /urls/NAME. */
     uint64_t begin_ms;
+    bool must_serve;
 };
 
 /* 'unprobed': why no request was sent; NULL: the URL has passed its probe. */
@@ -132,13 +133,13 @@ static char *way_back(const struct site *site, const json_t *expected)
                       : xasprintf("fleetctl rollback %s", site->unit);
 }
 
-/* A failure changes the exit status only if the URL has served before this revision, and never with it. Then
- * its program gets TimeoutStartSec= to warm up. */
+/* A failure changes the exit status only if the URL must serve, or has served before this revision, and never
+ * with it. Then its program gets TimeoutStartSec= to warm up. */
 static int probe_url(const struct site *site, const json_t *item)
 {
     const json_t *expected =
         ctl_api_find(json_object_get(site->answer, "expected"), "url", ctl_api_text(item, "url"));
-    const bool is_expected = expected != NULL;
+    const bool is_expected = expected != NULL || site->must_serve;
     const uint64_t patience_ms = is_expected ? (uint64_t)ctl_api_number(site->answer, "startTimeoutMs")
                                  : has_state(item, "active") ? BRIEF_MS
                                                              : 0;
@@ -156,6 +157,8 @@ static int probe_url(const struct site *site, const json_t *item)
         print_error("%s is open to all: %s", url, reason);
         return fail_url(site, reason, CTL_EXIT_FAILED);
     }
+    if (expected == NULL && is_expected && streq(result, "failed"))
+        return fail_url(site, reason, ctl_error("%s is not served: %s", url, reason));
     if (is_expected && streq(result, "failed")) {
         _cleanup_(freep) char *advice = way_back(site, expected);
 
@@ -164,7 +167,7 @@ static int probe_url(const struct site *site, const json_t *item)
         return fail_url(site, reason, CTL_EXIT_FAILED);
     }
     if (is_expected && streq(result, "unknown")) {
-        print_error("Cannot tell whether %s is still served: %s", url, reason);
+        print_error("Cannot tell whether %s is %sserved: %s", url, expected != NULL ? "still " : "", reason);
         return fail_url(site, reason, CTL_EXIT_UNKNOWN);
     }
     if (streq(result, "failed"))
@@ -180,6 +183,9 @@ static int check_url(const struct site *site, const json_t *item)
     const bool is_routed = has_state(item, "active") || has_state(item, "unserved"),
                can_probe = json_object_get(site->answer, "expected") != NULL;
 
+    if (has_state(item, "unused") && site->must_serve)
+        return fail_url(site, reason,
+                        ctl_error("%s is not served: %s; run \"fleetctl add --now publish\"", url, reason));
     if (has_state(item, "unused")) {
         print_warning("%s is not served: %s; run \"fleetctl add publish\", and apply publish/", url, reason);
     } else if (has_state(item, "active") && !can_probe) {
@@ -197,7 +203,7 @@ static int check_url(const struct site *site, const json_t *item)
     return CTL_EXIT_DONE;
 }
 
-int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units)
+int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units, bool must_serve)
 {
     const uint64_t deadline_ms = deadline_of(ctl);
     int code = CTL_EXIT_DONE;
@@ -206,7 +212,7 @@ int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units)
         _cleanup_(json_decrefp) json_t *answer = NULL;
         struct err err = {0};
         const int r = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer, &err);
-        const struct site site = {ctl, units->items[i], answer, now_ms()};
+        const struct site site = {ctl, units->items[i], answer, now_ms(), must_serve};
 
         if (r == -ENOENT) /* The leader is too old for URLs, or the unit is gone. */
             continue;

@@ -7,5 +7,6 @@
 /* Waits for all units of the credential. It serves a caller without a role, which cannot follow rollouts. */
 int delivery_wait(struct ctl *ctl, const char *credential);
 
-/* Waits until the proxies have the routes of these units, unless --no-block is given, and prints the URLs. */
-int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units);
+/* Waits until the proxies have the routes of these units, unless --no-block is given, and prints the URLs.
+ * 'must_serve': each URL that does not respond is a failure. */
+int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units, bool must_serve);

@@ -70,7 +70,7 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     case GOAL_PREPARED: return wait_until_prepared(ctl, units);
     case GOAL_PROBED: unit_warnings_print(ctl, units); return CTL_EXIT_DONE;
     case GOAL_MIRRORED: return mirrors_wait_for_copies(ctl, units);
-    default: return delivery_wait_for_routes(ctl, units);
+    default: return delivery_wait_for_routes(ctl, units, goals->urls_must_serve);
     }
 }
 

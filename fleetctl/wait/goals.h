@@ -23,6 +23,7 @@ struct goals {
     struct ctl *ctl;
     struct strlist units[GOAL_KIND_COUNT];
     struct rollout_follower rollouts;
+    bool urls_must_serve; /* A URL that has never served is a failure, too. */
 };
 
 /* Begins the command's --deadline. */

@@ -137,14 +137,15 @@ def test_what_cannot_run_is_refused_with_its_cause(b: Bench) -> None:
              ("app@.container", {**POD, "app@.container": WEB + "Pod=shop@.pod\n[X-Fleet]\nReplicas=5\n"},
               "move Replicas= to shop@.pod"),
              ("web.kube", {"web.kube": "[Kube]\nYaml=a.yaml\n"}, "does not run .kube files"),
-             ("web.build", {"web.build": "[Build]\nImageTag=a\n"}, "does not run .build files"),
-             ("compose.yaml", {"compose.yaml": "services:\n"}, "podlet compose")]
+             ("web.build", {"web.build": "[Build]\nImageTag=a\n"}, "does not run .build files")]
     for name, files, why in cases:
         given(b, files)
         for words in TAKE_FILES:
             code, _, err = b.run(*words, f"d/{name}")
             assert code != 0 and why in err and b.posted() == [], (words, name, err)
-    b.expect(["apply", "d"], 1, None, ["podlet compose"])
+    given(b, {"compose.yaml": "services:\n"})
+    b.expect(["apply", "d"], 1, None, ["name the file itself"])
+    b.expect(["start", "d/compose.yaml"], 1, None, ["only apply, diff"])
     given(b, {"data.volume": "[Volume]\n"})
     b.expect(["start", "d/data.volume"], 1, None, ["it is sent with the containers"])
 

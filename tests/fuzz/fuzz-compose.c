@@ -49,7 +49,12 @@ static void check_file(const char *path, const struct strbuf *text)
     }
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static const struct unit_file *find_nothing(struct project *p, const char *unit)
+{
+    return NULL;
+}
+
+static void convert(const uint8_t *data, size_t size, bool is_direct)
 {
     char *environment[] = {(char *)"HOME=/root", NULL};
     _cleanup_(compose_done) struct project p = {.read = read_input,
@@ -57,7 +62,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                                 .directory = "",
                                                 .real_directory = "/app",
                                                 .output = "units/",
-                                                .name = "app"};
+                                                .name = "app",
+                                                .is_direct = is_direct,
+                                                .find_stored = find_nothing};
 
     input = project_keep(&p, xmemdup(data, size));
     input_end = input + size;
@@ -68,5 +75,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (p.error == NULL)
         NAME_MAP_FOREACH (struct project_file, file, &p.files)
             check_file(name_map_name(file), &file->content);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    convert(data, size, false);
+    convert(data, size, true);
     return 0;
 }

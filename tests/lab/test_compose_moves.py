@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+import time
 from typing import Any
 
 from containers import Image, Registry, page
@@ -199,3 +200,62 @@ def test_import_follows_only_the_links_of_root(cluster: Cluster) -> None:
         assert refused.returncode == 1 and "remove it" in refused.stderr and not shell(host, "ls -A /etc/marker.d"), refused
     for path, source, result in (("/srv/moved", "/root/old", "/mnt/disk/a"), ("/home/ann/file", "/root/old/a", "/home/ann/file")):
         assert (done := bring(path, source)).returncode == 0 and host.read(result) == "rows", done
+
+
+def survive_a_power_cut(cluster: Cluster, application: Application) -> None:
+    host, web = application.host, f"{application.name}-web.service"
+    [home] = cluster.where_truly(web)
+    application.url = f"http://{home.ip}:{application.port}"
+    application.words = []
+    application.install()
+    application.add("new")
+    if isinstance(application, Orders):
+        shell(host, "fleetctl exec orders-redis sh -c 'redis-cli -a $SECRET_REDIS_PASSWORD save'")
+    written = time.monotonic()
+    wait_until(lambda: json.loads(shell(host, "fleetctl list-mirrors -o json")), 300, "a round with the new data",
+               accept=lambda mirrors: all(mirror["hasCopy"] and mirror["ageSeconds"] + 5 < time.monotonic() - written
+                                          for mirror in mirrors if mirror["unit"].startswith(application.name)))
+    home.power_cut()
+    [heir] = wait_until(lambda: cluster.where_truly(web), 600, "the failover")
+    application.url = f"http://{heir.ip}:{application.port}"
+    application.check()
+    assert "rolled out" not in shell(host, f"fleetctl apply {application.file}")
+    shell(host, f"fleetctl stop --no-block {application.name}/")
+    home.boot()
+
+
+@lab_test(tier="long", hosts=3, deadline_s=3000)
+def test_real_applications_run_from_their_files_and_survive(cluster: Cluster) -> None:
+    host, registry = cluster.hosts[0], with_addresses(cluster)
+    give_docker(host)
+    shell(host, f"fleetctl cordon {host.name}")
+    for application in (Orders(host, registry), Blog(host, registry)):
+        keys = "MirrorIntervalSec: 20s, FailoverMaxLossSec: 10min, FailoverDelaySec: 5s, MachineOf: db"
+        shell(host, f"sed -i '/^    image:/a\\    x-fleet: {{{keys}}}' {application.file}")
+        application.up()
+        application.add("old")
+        application.check()
+        docker(host, "compose", "-f", application.file, "down")
+        shell(host, f"rm -rf {application.name}/uploads; fleetctl apply --deadline=10min {application.file}")
+        survive_a_power_cut(cluster, application)
+
+
+@lab_test(tier="long", hosts=1, deadline_s=900)
+def test_an_imported_application_changes_to_its_compose_file(cluster: Cluster) -> None:
+    old, registry = cluster.hosts[0], with_addresses(cluster)
+    give_docker(old)
+    image = registry.push("store:1", Image("store", config={"Volumes": {"/own": {}}, "ExposedPorts": {"8080/tcp": {}}}))
+    keys = {"image": image, "environment": {"PASSWORD": "${PASSWORD}"}, "x-fleet": {"UpdateWatchSec": "100ms"}}
+    old.write("/root/wiki/.env", "PASSWORD=s3cret-one\n")
+    compose_up(old, "wiki", {"web": keys, "db": keys | {"volumes": ["data:/data", "./pages:/pages"]}}, volumes={"data": {}})
+    name = docker(old, "exec", "wiki-db-1", "sh", "-c", "hostname | tee /own/a /data/a /pages/a")
+    move(old, registry, "wiki")
+    apply = "fleetctl apply wiki/compose.yaml"
+    assert "use --force once" in shell(old, apply, 1)
+    shell(old, "sed s,:/data,:/srv, wiki/compose.yaml >wiki/b.yaml")
+    assert "no longer writes" in shell(old, "fleetctl apply --force wiki/b.yaml", 1)
+    shell(old, f"rm wiki/.env; {apply} --force")
+    assert shell(old, f"{apply} --regenerate").count("is unchanged") == 2
+    seen = run_in(cluster, "wiki-db", "hostname; cat /own/a /data/a /pages/a; echo $PASSWORD")
+    assert seen.split() == [name] * 4 + ["s3cret-one"]
+    assert run_in(cluster, "wiki-web", "wget -qO- db:8080") == "store"

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/compose/guards.h"
+
+#include "fleetctl/compose/record.h"
+#include "units/quadlet/rules.h"
+
+/* Another major version of these cannot read the data, or changes it so that the old one cannot. */
+#define DATABASES                                                                               \
+    "postgres postgresql postgis pgvector timescaledb* mysql* mariadb percona* mongo mongodb* " \
+    "elasticsearch opensearch influxdb rabbitmq"
+
+/* ---- places ---- */
+
+static const char *plain_path(struct project *p, const char *path)
+{
+    return project_strip(p, "", path, "/");
+}
+
+static const char *place_of(struct project *p, const struct quadlet_mount *mount)
+{
+    return mount->volume != NULL ? project_text(p, "the volume %s", mount->volume)
+                                 : plain_path(p, mount->source);
+}
+
+static bool is_within(const char *path, const char *directory)
+{
+    return streq(path, directory) || is_below(path, directory);
+}
+
+/* The unit's writable mount of the place; NULL: it has none. 'target' may be NULL. */
+static const struct quadlet_mount *find_mount(struct project *p, const struct compose_unit *unit,
+                                              const char *place, const char *target)
+{
+    const struct quadlet *quadlet = unit->rules->quadlet;
+
+    for (size_t i = 0; quadlet != NULL && i < quadlet->mount_count; i++) {
+        const struct quadlet_mount *mount = &quadlet->mounts[i];
+        const char *own = place_of(p, mount);
+
+        if (quadlet_mount_has_state(mount) &&
+            (target != NULL ? streq(own, place) && streq(plain_path(p, mount->target), target)
+                            : is_within(own, place) || is_below(place, own)))
+            return mount;
+    }
+    return NULL;
+}
+
+/* Adds "TARGET" for each tmpfs and each mount with data. */
+static void list_targets(struct project *p, const struct compose_unit *unit, struct strlist *ret)
+{
+    const struct quadlet *quadlet = unit->rules->quadlet;
+
+    UNIT_OPTION_FOREACH (option, unit->file, "Container", "Tmpfs")
+        strlist_take(ret, xstrndup(option->value, strcspn(option->value, ":")));
+    for (size_t i = 0; i < quadlet->mount_count; i++)
+        if (quadlet->mounts[i].is_volume || quadlet_mount_has_state(&quadlet->mounts[i]))
+            strlist_add(ret, plain_path(p, quadlet->mounts[i].target));
+}
+
+/* Adds the paths in the unit's variables and command. 'ret_data' gets those behind a name such as PGDATA. */
+static void list_paths(struct project *p, const struct compose_unit *unit, struct strlist *ret,
+                       struct strlist *ret_data)
+{
+    _cleanup_(strlist_done) struct strlist texts = {0};
+
+    quadlet_list(unit->file, "Container", "Environment", &texts);
+    quadlet_list(unit->file, "Container", "Exec", &texts);
+    for (size_t i = 0; i < texts.count; i++)
+        for (char *rest = texts.items[i], *word, *name = NULL; (word = strsep(&rest, " =\"'")) != NULL;) {
+            if (str_has_prefix(word, "sqlite:///") || str_has_prefix(word, "file:/"))
+                word = strchr(word, '/') + strspn(strchr(word, '/'), "/") - 1;
+            if (word[0] == '/')
+                strlist_add(ret, plain_path(p, word));
+            if (word[0] == '/' && name != NULL &&
+                matches_any(project_lower(p, name),
+                            "*data *data?dir* *datadir *data?path *dbpath *db?path --dir -d"))
+                strlist_add(ret_data, plain_path(p, word));
+            name = word[0] != '\0' ? word : name;
+        }
+}
+
+/* The first of 'paths' that 'others' lacks, and that is within 'directory'; NULL: there is none. */
+static const char *find_lacking(const struct strlist *paths, const struct strlist *others,
+                                const char *directory)
+{
+    for (size_t i = 0; i < paths->count; i++)
+        if (!strlist_has(others, paths->items[i]) && is_within(paths->items[i], directory))
+            return paths->items[i];
+    return NULL;
+}
+
+/* Says why the successor would not find the data at 'target' as before; NULL: it would. */
+static const char *find_detour(struct project *p, const struct compose_unit *old, const char *target)
+{
+    _cleanup_(strlist_done) struct strlist old_targets = {0}, targets = {0}, old_paths = {0}, paths = {0},
+                                           old_data = {0}, data = {0};
+    const char *path;
+
+    list_targets(p, old, &old_targets);
+    list_targets(p, old->successor, &targets);
+    list_paths(p, old, &old_paths, &old_data);
+    list_paths(p, old->successor, &paths, &data);
+    if ((path = find_lacking(&targets, &old_targets, target)) != NULL)
+        return project_text(p, "the new mount at %s hides a part of", path);
+    if ((path = find_lacking(&old_paths, &paths, target)) != NULL)
+        return project_text(p, "its variables and command no longer name %s in", path);
+    for (size_t i = 0; i < old_targets.count; i++)
+        strlist_add(&old_data, old_targets.items[i]);
+    path = find_lacking(&data, &old_data, "");
+    return path != NULL ? project_text(p, "its new data directory %s may lead it away from", path) : NULL;
+}
+
+static void check_mount(struct compose *c, const struct compose_unit *old, const struct quadlet_mount *mount)
+{
+    struct project *p = &c->project;
+    const char *place = place_of(p, mount), *target = plain_path(p, mount->target), *detour;
+
+    if (find_mount(p, old->successor, place, target) == NULL)
+        compose_object_to_loss(
+            c, old->successor,
+            project_text(p, "its data at %s is in %s, which it no longer writes there", target, place),
+            mount->volume != NULL
+                ? project_text(p, "mount a volume with \"name: %s\" at that path", mount->volume)
+                : "restore that mount");
+    else if ((detour = find_detour(p, old, target)) != NULL)
+        compose_object_to_loss(c, old->successor, project_text(p, "%s %s", detour, place), "undo that");
+}
+
+/* ---- programs ---- */
+
+/* "postgres:17" for docker.io/library/postgres:17.2-alpine. A tag such as 0.8-pg17 has the version behind
+ * "pg". */
+static const char *major_version(struct project *p, const char *image)
+{
+    const char *repository = project_keep(p, quadlet_repository(image)), *tag = image + strlen(repository);
+
+    tag = tag[0] != ':' ? "" : strstr(tag, "pg") != NULL ? strstr(tag, "pg") + strlen("pg") : tag + 1;
+    return project_strip(
+        p, "", project_text(p, "%s:%.*s", basename(repository), (int)strspn(tag, DIGITS), tag), ":");
+}
+
+static void check_program(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
+{
+    struct project *p = &c->project;
+    const char *before = major_version(p, old->rules->quadlet->image),
+               *after = major_version(p, new->rules->quadlet->image),
+               *host = unit_file_last(old->file, "Container", "HostName");
+
+    if (matches_any(project_keep(p, quadlet_repository(before)), DATABASES) && !streq(before, after))
+        compose_object_to_loss(
+            c, new,
+            project_text(p, "%s has written its data, which %s may not read, or may convert", before, after),
+            "keep that image until you have a dump");
+    if (str_has_prefix(before, "rabbitmq") && host[0] != '\0' &&
+        !streq(host, unit_file_last(new->file, "Container", "HostName")))
+        compose_object_to_loss(c, new, "RabbitMQ finds its data by its host name, which changes",
+                               project_text(p, "add \"hostname: %s\"", host));
+}
+
+/* ---- writers ---- */
+
+static unsigned count_copies(const struct requirements *rules)
+{
+    return rules->has_replicas ? rules->replicas : 1;
+}
+
+static void check_writer(struct compose *c, const struct compose_unit *new, const char *place)
+{
+    struct project *p = &c->project;
+    const struct compose_unit *self = NULL, *other = NULL;
+    const char *remedy = "mount it with :ro, add SharedState=yes if the program allows several writers";
+
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
+        if (old->is_own && find_mount(p, old, place, NULL) != NULL)
+            *(old->successor == new ? &self : &other) = old;
+    if (self != NULL && new->rules->global && !self->rules->global)
+        compose_object_to_loss(c, new, project_text(p, "it runs on all machines, but only one has %s", place),
+                               "undo that");
+    if (new->rules->state.is_concurrent)
+        return;
+    if (self == NULL && other != NULL)
+        compose_object_to_loss(
+            c, new,
+            project_text(p, "it begins to write to %s, which has the data of %s", place, other->service),
+            remedy);
+    else if (count_copies(new->rules) > 1 && (self == NULL || count_copies(self->rules) <= 1))
+        compose_object_to_loss(
+            c, new,
+            project_text(p, "its replicas write to %s at once, or to a separate one on each machine", place),
+            remedy);
+}
+
+/* ---- protections ---- */
+
+static bool loses_protection(const struct compose *c, const struct compose_unit *old, const char *option)
+{
+    const struct requirements *before = old->rules, *after = old->successor->rules;
+
+    if (streq(option, "MirrorIntervalSec"))
+        return before->mirror.interval_ms > 0 && after->mirror.interval_ms == 0;
+    if (streq(option, "FailoverMaxLossSec"))
+        return before->mirror.max_loss_ms > 0 && after->mirror.max_loss_ms == 0;
+    if (streq(option, "OnDisconnect"))
+        return before->stop_ms > 0 && after->stop_ms == 0;
+    return !record_has(old->successor->file, option, NULL) &&
+           (streq(option, "Publish")
+                ? c->takes_over
+                : matches_any(option, "PublishPassword PublishAllow") && after->publish.count > 0);
+}
+
+static void check_options(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
+{
+    struct project *p = &c->project;
+
+    UNIT_OPTION_FOREACH (option, old->file, NULL, NULL)
+        if (streq(option->name, RECORD_MERGED) && !c->takes_over && !name_set_has(&p->merged, option->value))
+            compose_object_to_loss(
+                c, new, project_text(p, "it was applied with %s, and loses its settings", option->value),
+                "name that file, too");
+        else if (loses_protection(c, old, option->name))
+            compose_object_to_loss(
+                c, new, project_text(p, "it loses x-fleet: {%s: \"%s\"}", option->name, option->value),
+                "add that key");
+        else if (c->takes_over && unit_file_get(new->file, option->section, option->name) == NULL &&
+                 !matches_any(option->section, "X-Fleet-*") &&
+                 !matches_any(option->name, "X-* OptionalPorts"))
+            compose_object(c, new->draft, true,
+                           project_text(p, "it loses its unit's line %s=%s", option->name, option->value),
+                           NULL);
+}
+
+/* The cluster refuses to place a unit away from its data, but a renamed service is a new unit. */
+static void check_placement(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
+{
+    UNIT_OPTION_FOREACH (option, new->file, XFLEET_SECTION, NULL) {
+        const struct compose_unit *peer = name_map_get(&c->after, option->value);
+
+        if (str_has_prefix(option->name, "Machine") && !record_has(old->file, option->name, option->value) &&
+            (peer == NULL || !state_overlaps(&peer->rules->state.used, &old->rules->state.used)))
+            compose_object_to_loss(c, new,
+                                   project_text(&c->project,
+                                                "with %s=%s, it may start away from the data of %s",
+                                                option->name, option->value, old->name),
+                                   "apply the new name and the new placement one after the other");
+    }
+}
+
+static void check_successor(struct compose *c, const struct compose_unit *old)
+{
+    const struct compose_unit *new = old->successor;
+    const struct quadlet *quadlet = old->rules->quadlet;
+
+    check_options(c, old, new);
+    if (old->rules->state.written.count == 0 || old->rules->state.sticky == STICKY_NO)
+        return;
+    if (quadlet == NULL) {
+        compose_object_to_loss(c, new,
+                               project_text(&c->project, "%s has data, and is no container", old->name),
+                               "rename the service");
+        return;
+    }
+    for (size_t i = 0; i < quadlet->mount_count; i++)
+        if (quadlet_mount_has_state(&quadlet->mounts[i]))
+            check_mount(c, old, &quadlet->mounts[i]);
+    check_program(c, old, new);
+    if (compose_is_orphan(c, old))
+        check_placement(c, old, new);
+    if (new->rules->state.sticky == STICKY_NO)
+        compose_object_to_loss(c, new, "with Sticky=no, it may start on a machine without its data",
+                               "remove that key");
+}
+
+/* The preview could take the port on the machine to which the original would fail over. */
+static void check_preview_ports(struct compose *c, const struct compose_unit *new)
+{
+    struct project *p = &c->project;
+    const struct compose_unit *original =
+        compose_stored(c, project_strip(p, project_prefixed(p, ""), new->name, ""));
+    const struct quadlet *ours = new->rules->quadlet,
+                         *theirs = original != NULL ? original->rules->quadlet : NULL;
+
+    for (size_t i = 0; theirs != NULL && i < theirs->port_count; i++)
+        for (size_t j = 0; j < ours->port_count; j++)
+            if (ours->ports[j].first <= theirs->ports[i].last &&
+                theirs->ports[i].first <= ours->ports[j].last)
+                compose_object_to_loss(
+                    c, new, project_text(p, "the original has the host's port %u, too", ours->ports[j].first),
+                    "write a variable in ports");
+}
+
+void compose_guard(struct compose *c)
+{
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
+        if (old->successor != NULL && !old->successor->is_kept)
+            check_successor(c, old);
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->after) {
+        const struct quadlet *quadlet = new->rules->quadlet;
+
+        for (size_t i = 0; i < quadlet->mount_count && !new->is_kept; i++)
+            if (quadlet_mount_has_state(&quadlet->mounts[i]))
+                check_writer(c, new, place_of(&c->project, &quadlet->mounts[i]));
+        if (c->project.preview != NULL && !new->is_kept)
+            check_preview_ports(c, new);
+    }
+}

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/compose/keep.h"
+
+#include "fleetctl/compose/credentials.h"
+#include "fleetctl/compose/record.h"
+#include "fleetctl/convert/secrets.h"
+#include "fleetctl/output/output.h"
+#include "units/files/manifest.h"
+
+static void add_record(struct compose *c, struct compose_unit *unit)
+{
+    unit_file_add(unit->file, XFLEET_SECTION, RECORD_CHECKSUM, unit->draft->checksum);
+    NAME_SET_FOREACH (target, &unit->draft->implied)
+        unit_file_add(unit->file, XFLEET_SECTION, RECORD_IMPLIED, target->name);
+    NAME_SET_FOREACH (path, &c->project.merged)
+        unit_file_add(unit->file, XFLEET_SECTION, RECORD_MERGED, path->name);
+    NAME_MAP_FOREACH (struct project_credential, credential, &c->project.credentials)
+        if (credential->service == unit->draft)
+            unit_file_add(unit->file, XFLEET_SECTION, RECORD_SECRET,
+                          compose_credential_record(&c->project, credential));
+}
+
+/* Image= has the ID of a built image. */
+static bool is_unchanged(const struct compose_unit *old, const struct compose_unit *new)
+{
+    return old != NULL && old->rules->quadlet != NULL &&
+           record_has(old->file, RECORD_CHECKSUM, new->draft->checksum) &&
+           ((quadlet_pulls(old->rules->quadlet) && quadlet_pulls(new->rules->quadlet)) ||
+            streq(old->rules->quadlet->image, new->rules->quadlet->image));
+}
+
+/* What other services decide of a unit, and what the application cannot work without. */
+static const char *describe_ties(struct project *p, const struct compose_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist ties = {0};
+
+    strlist_copy(&ties, &unit->rules->state.used);
+    UNIT_OPTION_FOREACH (option, unit->file, NULL, NULL) {
+        const char *tie =
+            project_text(p, "%s=%.*s", option->name, (int)strcspn(option->value, ":"), option->value);
+
+        if (matches_any(tie, "MachineOf=* Network=* NetworkAlias=* Wants=* RunOnce=* Needs=[!-]*") &&
+            !strlist_has(&ties, tie))
+            strlist_add(&ties, tie);
+    }
+    strlist_sort(&ties);
+    return project_keep(p, strlist_join(&ties, "\n"));
+}
+
+/* Whether other services name a port that the stored unit does not announce. */
+static bool lacks_port(const struct compose_unit *old, const struct compose_unit *new)
+{
+    const struct service_rules *wanted = &new->rules->service;
+
+    for (size_t i = new->draft->own_port_count; i < wanted->port_count; i++)
+        if (!service_announces(&old->rules->service, &wanted->ports[i]))
+            return true;
+    return new->draft->is_used && wanted->announces && !old->rules->service.announces;
+}
+
+/* Two services of a converted application share a credential until one of them gets another value. */
+static bool has_other_credential(const struct project *p, const struct draft *d)
+{
+    NAME_MAP_FOREACH (struct project_credential, credential, &p->credentials)
+        if (credential->service == d &&
+            !streq(secrets_find_stored(d, credential->target) ?: name_map_name(credential),
+                   name_map_name(credential)))
+            return true;
+    return false;
+}
+
+static void name_new_neighbours(struct compose *c, const struct compose_unit *old,
+                                const struct compose_unit *new)
+{
+    struct project *p = &c->project;
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    UNIT_OPTION_FOREACH (option, new->file, XFLEET_SECTION, "Needs")
+        if (!record_has(old->file, "Needs", option->value) && strchr(option->value, ':') != NULL)
+            strlist_add(&names, strchr(option->value, ':') + 1);
+    if (names.count > 0)
+        print_error("Service %s is unchanged, and cannot reach %s until it is renewed: fleetctl apply "
+                    "--regenerate %s",
+                    new->service, project_keep(p, strlist_join(&names, ", ")), c->arguments);
+}
+
+static void take_stored(const struct compose_unit *old, struct compose_unit *new)
+{
+    if (!streq(manifest_of_unit(old->file) ?: "", manifest_of_unit(new->file) ?: ""))
+        local_tree_done(&new->local->tree); /* The cluster has the stored unit's files. */
+    while (new->file->count > 0)
+        unit_option_done(&new->file->options[--new->file->count]);
+    UNIT_OPTION_FOREACH (option, old->file, NULL, NULL)
+        unit_file_add(new->file, option->section, option->name, option->value);
+    quadlet_set_digest(new->file, ""); /* The leader keeps the newest one. */
+}
+
+void compose_keep(struct compose *c)
+{
+    struct project *p = &c->project;
+    bool is_edited = false;
+
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->after) {
+        new->is_kept = !c->ctl->options.regenerate &&is_unchanged(compose_stored(c, new->name), new) &&
+                       !has_other_credential(p, new->draft);
+        is_edited |= !new->is_kept;
+    }
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
+        is_edited |= compose_is_orphan(c, old);
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->after) {
+        const struct compose_unit *old = compose_stored(c, new->name);
+
+        if (new->is_kept && is_edited &&
+            (lacks_port(old, new) || !streq(describe_ties(p, old), describe_ties(p, new)))) {
+            print_error("Service %s is renewed, because other services change its ports or ties",
+                        new->service);
+            new->is_kept = false;
+        }
+        if (new->is_kept) {
+            name_new_neighbours(c, old, new);
+            take_stored(old, new);
+        } else {
+            add_record(c, new);
+        }
+    }
+}

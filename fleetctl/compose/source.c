@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/compose/source.h"
+
+#include <sys/stat.h>
+#include <sys/utsname.h>
+
+#include "base/utf8.h"
+#include "fleetctl/builds/builds.h"
+#include "fleetctl/changes/apply_as.h"
+#include "fleetctl/changes/checkout.h"
+#include "fleetctl/client/ssh.h"
+#include "fleetctl/compose/application.h"
+#include "fleetctl/compose/credentials.h"
+#include "fleetctl/compose/guards.h"
+#include "fleetctl/compose/keep.h"
+#include "fleetctl/compose/messages.h"
+#include "fleetctl/convert/load.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/local_names.h"
+
+/* "app.yaml" may also stand for the unit file app.yaml.service. */
+static bool is_compose_file(const char *arg)
+{
+    _cleanup_(freep) char *unit = local_names_path(arg);
+    struct stat st;
+
+    return (str_has_suffix(arg, ".yaml") || str_has_suffix(arg, ".yml")) &&
+           (stat(arg, &st) < 0 || !S_ISDIR(st.st_mode)) && (streq(unit, arg) || !local_names_has_file(unit));
+}
+
+bool compose_is_named(const struct strlist *args)
+{
+    for (size_t i = 0; i < args->count; i++)
+        if (is_compose_file(args->items[i]))
+            return true;
+    return false;
+}
+
+static int read_arguments(struct compose *c, const struct strlist *args, struct err *err)
+{
+    struct project *p = &c->project;
+    const char *directory = project_strip(p, "./", args->items[0], basename(args->items[0]));
+
+    c->arguments = p->preview != NULL ? project_text(p, " --as=%s", p->preview) : "";
+    for (size_t i = 0; i < args->count; i++) {
+        const char *path = project_strip(p, "./", args->items[i], "");
+
+        if (!is_compose_file(args->items[i]) || !str_has_prefix(path, directory) ||
+            (path[0] == '/' && directory[0] != '/') ||
+            (i > 0 && streq(basename(path), basename(args->items[0]))))
+            return err_set(err, -EINVAL,
+                           "%s needs a command of its own: name one Compose file, and after it only files in "
+                           "its directory that override it",
+                           path);
+        if (i > 0)
+            name_set_add(&p->merged, path + strlen(directory));
+        c->arguments = project_text(p, "%s %s", c->arguments, project_keep(p, ssh_quote(args->items[i])));
+    }
+    c->arguments++;
+    return p->preview != NULL ? apply_as_check_name(p->preview, err) : 0;
+}
+
+static const struct unit_file *find_stored(struct project *p, const char *name)
+{
+    const struct compose_unit *unit = compose_stored((struct compose *)p, name);
+
+    return unit != NULL ? unit->file : NULL;
+}
+
+/* Prints its notes. Returns whether the result can be applied. */
+static bool convert(struct compose *c, const char *path)
+{
+    struct project *p = &c->project;
+
+    compose_load(p, path);
+    if (c->result < 0)
+        return false;
+    if (p->error == NULL && name_map_count(&p->services) == 0)
+        project_fail(p, (struct position){p->file_name, 0},
+                     "the file has only a proxy: use fleetctl add --now publish instead");
+    if (p->error != NULL) {
+        print_error("Error: %s", p->error);
+        return false;
+    }
+    NAME_SET_FOREACH (remark, &p->remarks)
+        print_error("%s", remark->name);
+    NAME_SET_FOREACH (warning, &p->warnings)
+        print_warning("%s", warning->name);
+    NAME_SET_FOREACH (blocker, &p->blockers)
+        print_error("Error: %s", blocker->name);
+    compose_credentials_find(c);
+    return name_set_count(&p->blockers) == 0 && !c->is_refused && c->result == 0;
+}
+
+/* The converter has given a preview its names already. */
+static int read_units(struct compose *c, struct apply_files *files)
+{
+    struct project *p = &c->project;
+    const mode_t mask = umask(0);
+    const bool is_written = compose_write(p, p->output);
+    char *as = TAKE_PTR(c->ctl->options.as), *directory = (char *)p->output;
+    int r;
+
+    umask(mask);
+    r = is_written ? apply_files_read(files, c->ctl, &(struct strlist){.items = &directory, .count = 1})
+                   : -EIO;
+    c->ctl->options.as = as;
+    if (r < 0)
+        return r;
+    NAME_MAP_FOREACH (struct draft, d, &p->services) {
+        const struct apply_file *file =
+            apply_files_find(files, project_text(p, "%s%s.service", d->name, d->has_replicas ? "@" : ""));
+
+        *NAME_MAP_ENSURE(&c->after, file->name, struct compose_unit) =
+            (struct compose_unit){.name = file->name,
+                                  .service = d->node->key,
+                                  .file = file->local->file,
+                                  .rules = requirements_new(file->local->file, file->name),
+                                  .draft = d,
+                                  .local = file->local};
+    }
+    return 0;
+}
+
+static void set_only(struct strlist *list, const char *text)
+{
+    strlist_done(list);
+    strlist_take(list, utf8_plain(text, SIZE_MAX));
+}
+
+static void name_application(struct compose *c, struct apply_files *files)
+{
+    struct project *p = &c->project;
+    const char *name = project_strip(p, project_prefixed(p, ""), p->name, "");
+    struct utsname host = {0};
+
+    uname(&host);
+    c->real_path = project_text(p, "%s/%s", p->real_directory, p->file_name);
+    c->place = project_keep(p, checkout_directory_name(c->real_path));
+    c->marks = project_keep(p, checkout_marks(p->real_directory));
+    c->suffix = project_text(p, "/%s%s%s", name, p->preview != NULL ? "/" : "", p->preview ?: "");
+    set_only(&files->directories, project_text(p, "%s%s", c->place, c->suffix));
+    set_only(&files->origins, project_text(p, "%s:%s/%s%s%s", host.nodename, c->real_path, name,
+                                           p->preview != NULL ? " as " : "", p->preview ?: ""));
+    set_only(&files->repositories, c->marks);
+}
+
+int compose_read(struct compose **ret, struct apply_files *files, struct ctl *ctl, const struct strlist *args)
+{
+    struct compose *c = *ret = NEW0(struct compose);
+    struct project *p = &c->project;
+    const char *parent = getenv("TMPDIR") ?: "";
+    char *top;
+    int r;
+
+    *p = (struct project){.is_direct = true, .preview = ctl->options.as, .find_stored = find_stored};
+    p->recipes = builds_recipes(ctl);
+    c->ctl = ctl;
+    c->is_offline = ctl->api == NULL ||
+                    (files->may_repeat && ctl_api_call(ctl->api, "GET", "level", NULL, 0, NULL, NULL) < 0);
+    c->result = read_arguments(c, args, &c->err);
+    top = project_text(p, "%s/fleet-compose-XXXXXX", parent[0] != '\0' ? parent : "/tmp");
+    if (c->result == 0 && mkdtemp(top) == NULL)
+        c->result = err_set(&c->err, -EIO, "cannot create %s: %s; set TMPDIR to another directory", top,
+                            strerror(errno));
+    r = c->result;
+    if (r == 0) {
+        strlist_add(&files->shipped, top);
+        p->output = project_text(p, "%s/", top);
+        output_set_rewriter(compose_reword, p);
+        r = convert(c, args->items[0]) ? read_units(c, files) : -EINVAL;
+    }
+    if (c->result < 0)
+        ctl_fail(&c->err, c->result, "Error");
+    if (r == 0)
+        name_application(c, files);
+    return r;
+}
+
+static void unit_done(void *data)
+{
+    struct compose_unit *unit = data;
+
+    requirements_free(unit->rules);
+    if (unit->local == NULL)
+        unit_file_free(unit->file);
+}
+
+void compose_free(struct compose *c)
+{
+    if (c == NULL)
+        return;
+    output_set_rewriter(NULL, NULL);
+    name_map_done(&c->before, unit_done);
+    name_map_done(&c->after, unit_done);
+    name_set_done(&c->missing);
+    name_set_done(&c->changed);
+    compose_done(&c->project);
+    free(c);
+}
+
+int compose_compare(struct compose *c, struct err *err)
+{
+    compose_find_application(c);
+    compose_keep(c);
+    if (c->result == 0) {
+        compose_guard(c);
+        compose_credentials_guard(c);
+    }
+    if (c->result < 0)
+        return err_set(err, c->result, "%s", c->err.text);
+    return c->is_refused ? err_set(err, -EINVAL, "nothing was changed") : 0;
+}
+
+void compose_add_orphans(const struct compose *c, json_t *units)
+{
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
+        if (compose_is_orphan(c, old))
+            json_array_append_new(units, json_pack("{s:s, s:b}", "name", old->name, "destroy", 1));
+}
+
+bool compose_print_credentials(const struct compose *c)
+{
+    NAME_SET_FOREACH (name, &c->missing)
+        print_line("Credential %s would be set", name->name);
+    NAME_SET_FOREACH (name, &c->changed)
+        print_line("Credential %s would be changed, which restarts its service", name->name);
+    return name_set_count(&c->missing) + name_set_count(&c->changed) > 0;
+}

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/fleet_keys.h"
+
+#include "fleetctl/convert/passwords.h"
+#include "units/options.h"
+
+void fleet_keys_check(struct draft *d)
+{
+    struct project *p = d->project;
+    struct node *map = node_get(p, d->node, "x-fleet");
+    enum xfleet_option option;
+
+    NODE_FOREACH (key, node_expect(p, map, NODE_MAP) ? map : NULL) {
+        const char *similar = xfleet_resembles(key->key);
+
+        if (!xfleet_find(key->key, &option) || !streq(xfleet_row(option)->name, key->key))
+            project_fail(p, key->at, "x-fleet of %s has the unknown key %s: %s", d->node->key, key->key,
+                         similar != NULL ? project_text(p, "did you mean %s?", similar)
+                                         : "see fleet.unit(5)");
+        else if (key->kind == NODE_MAP)
+            project_fail(p, key->at, "%s of %s needs a value or a list, not a mapping", key->key,
+                         d->node->key);
+    }
+}
+
+/* The service that a word names: "db", "shop-db" or "shop-db.service". In a preview, the original's name
+ * means the preview's service. NULL: it is none of this project. */
+static struct draft *find_service(struct project *p, const char *word)
+{
+    const char *stem = project_strip(p, "", project_strip(p, "", word, ".container"), ".service");
+
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        if (streq(word, d->node->key) || streq(project_prefixed(p, stem), d->name))
+            return d;
+    return NULL;
+}
+
+static void list_words(struct project *p, struct node *key, struct strlist *ret)
+{
+    NODE_FOREACH (item, key)
+        xfleet_split_words(node_text(p, item), ret);
+}
+
+void fleet_keys_tie(struct draft *d)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    list_words(d->project, draft_fleet_key(d, "MachineOf"), &words);
+    for (size_t i = 0; i < words.count; i++) {
+        struct draft *other = find_service(d->project, words.items[i]);
+
+        if (other == NULL && strchr(words.items[i], '.') == NULL)
+            project_fail(
+                d->project, d->node->at,
+                "MachineOf of %s names %s, which is no service of this file: for another unit, add .service",
+                d->node->key, words.items[i]);
+        else if (other == NULL)
+            draft_add(d, d->node->at, IN_FLEET, "MachineOf", words.items[i]);
+        else if (other->has_replicas || other->is_global || d->is_global)
+            project_fail(d->project, d->node->at,
+                         "MachineOf of %s names %s, but one of them has no single machine: remove that key",
+                         d->node->key, words.items[i]);
+        else
+            draft_colocate(other, d);
+    }
+}
+
+/* Also removes the comments that offer the option. */
+static void remove_lines(struct draft *d, const char *option)
+{
+    _cleanup_(name_set_done) struct name_set lines = name_set_take(&d->lines[IN_FLEET]);
+
+    NAME_SET_FOREACH (line, &lines)
+        if (!str_has_prefix(line->name + (line->name[0] == '#'), project_text(d->project, "%s=", option)))
+            name_set_add(&d->lines[IN_FLEET], line->name);
+}
+
+/* Each word is [-]NAME[:ALIAS]. */
+static void add_names(struct draft *d, struct node *key)
+{
+    struct project *p = d->project;
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    list_words(p, key, &words);
+    for (size_t i = 0; i < words.count; i++) {
+        const char *word = words.items[i], *start = word + (word[0] == '-'), *end = strchrnul(start, ':'),
+                   *name = project_text(p, "%.*s", (int)(end - start), start);
+        const struct draft *other = find_service(p, name);
+
+        if (streq(key->key, "ServiceAlias"))
+            name = project_prefixed(p, name);
+        else if (other != NULL)
+            name = project_text(p, "%s%s%s", other->name,
+                                streq(key->key, "Needs") || !other->has_replicas ? "" : "@*",
+                                streq(key->key, "Needs") && !other->is_job ? "" : ".service");
+        else if (p->preview != NULL && streq(key->key, "Needs"))
+            draft_note(d, NOTE_WARNING, key->at,
+                       "the preview reaches %s, as the original does: give it other data there", name);
+        draft_add(d, key->at, IN_FLEET, key->key,
+                  project_text(p, "%.*s%s%s", (int)(start - word), word, name, end));
+    }
+}
+
+static void add_values(struct draft *d, struct node *key)
+{
+    NODE_FOREACH (item, key) {
+        const char *value = node_text(d->project, item);
+
+        if (passwords_are_in(d->project, value, strlen(value)))
+            draft_note(d, NOTE_BLOCKER, item->at, "%s would show a password to every viewer: remove it",
+                       key->key);
+        else if (value[0] != '\0')
+            draft_add(d, item->at, IN_FLEET, key->key, value);
+    }
+}
+
+void fleet_keys_write(struct draft *d)
+{
+    const bool announces = draft_fleet_key(d, "Announce") != NULL;
+
+    if (announces)
+        remove_lines(d, "OptionalPorts");
+    NODE_FOREACH (key, node_child(d->node, "x-fleet")) {
+        if (matches_any(key->key, "MachineOf Replicas") ||
+            (streq(key->key, "Publish") && (!announces || d->is_offline)))
+            continue;
+        if (!streq(key->key, "Needs"))
+            remove_lines(d, key->key);
+        (matches_any(key->key, "Needs ServiceAlias Conflicts Replaces") ? add_names : add_values)(d, key);
+    }
+}

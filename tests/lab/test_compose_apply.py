@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fleetctl apply compose.yaml: releases, secrets, previews, and the edits that it refuses."""
+
+from __future__ import annotations
+
+import copy
+import json
+import os
+import random
+import re
+from collections import Counter
+from typing import Any
+
+from compose_project import Project, service
+from containers import Image
+from fleet import Cluster
+from lab import wait_until
+from publishing import prepare
+from test_container_cluster import with_addresses
+from testing import lab_test
+
+TOPIC = "compose"
+APPLY = "fleetctl apply compose.yaml"
+GIT = "git init -q . && git remote add origin https://git.test/{}.git"
+
+
+def shop(cluster: Cluster, name: str) -> Project:
+    registry = with_addresses(cluster)
+    project = Project(cluster, name, {
+        "web": service(registry.push("web:1", Image("web")), environment={"URL": "postgres://shop:${DB_PASSWORD}@db:8080/a"}),
+        "db": service(registry.push("mysql-lab:17", Image("db")), volumes=["data:/data", "logs:/logs"],
+                      environment={"PASSWORD": "${DB_PASSWORD:?}", "PGDATA": "/data/pg"}),
+    }, volumes={"data": {}, "logs": {}, "other": {}})
+    project.write(".env", "DB_PASSWORD=s3cret-one\n")
+    return project
+
+
+def has_password(project: Project, unit: str, value: str) -> None:
+    project.run(f"fleetctl exec {unit} env | grep -q {value}")
+
+
+@lab_test(tier="story", pages=["compose-apply.md"], hosts=1, deadline_s=600)
+def test_a_release_restarts_only_what_has_changed(cluster: Cluster) -> None:
+    project = shop(cluster, "shop")
+    services = project.file["services"]
+    project.run(GIT.format("acme/shop"))
+    project.run(f"DB_PASSWORD= {APPLY}", 1, "line", "service db: PASSWORD has no value")
+    project.run(f"{APPLY} --dry-run && fleetctl plan compose.yaml", 0, "Credential shop-db.PASSWORD would be set")
+    project.run("fleetctl list-credentials | grep shop-", 1)
+    project.apply(starts="web db")
+    project.run("fleetctl exec shop-web wget -qO- db:8080 && fleetctl status shop/", 0, "db\n")
+    project.run("fleetctl diff compose.yaml && fleetctl verify --fatal-warnings compose.yaml")
+
+    clone = f"mkdir -p ../job; cp compose.yaml ../job; cd ../job; {GIT.format('acme/shop')};"
+    assert '"changed":false' in project.apply("-o json", before=clone).replace(" ", "")
+    services["web"]["environment"]["COLOR"] = "red"
+    project.run("fleetctl diff compose.yaml", 1, "+Environment=COLOR=red", "service web")
+    project.apply(starts="web", before=clone)
+    has_password(project, "shop-web", "s3cret-one")
+
+    services["admin"] = service(services["web"]["image"], volumes=["data:/seen:ro"])
+    assert "cannot reach admin until it is renewed: fleetctl apply --regenerate compose.yaml" in project.apply(starts="admin")
+    project.apply("--regenerate", starts="web db")
+    del services["admin"]
+    project.apply("--prune")
+
+    project.write(".env", "DB_PASSWORD=s3cret-two\n")
+    project.run(f"{APPLY} --force", 1, "--update-credentials")
+    project.apply("--update-credentials", starts="web db")
+    has_password(project, "shop-db", "s3cret-two")
+    project.run("cd ..; fleetctl destroy --purge shop/ && ! ls /tmp | grep fleet-compose")
+
+
+def check_refusals(project: Project) -> None:
+    good = project.file
+    db, web = good["services"]["db"], good["services"]["web"]
+    moved, lost = 'mount a volume with "name: systemd-edits-data"', "it loses the secret"
+
+    cases: list[tuple[dict[str, Any], str]] = [
+        *(({"db": db | {"volumes": [*mounts, "logs:/logs"]}}, moved)
+          for mounts in ([], ["other:/data"], ["data:/srv"], ["data:/data:ro"], ["/data"], ["./rows:/data"], ["/srv/x:/data"],
+                         [{"type": "tmpfs", "target": "/data"}])),
+        ({"db": db | {"volumes": ["logs:/data", "data:/logs"]}}, moved),
+        ({"db": db | {"tmpfs": "/data/pg"}}, "hides a part"),
+        ({"db": db | {"environment": db["environment"] | {"PGDATA": "/data/18"}}}, "no longer name /data/pg"),
+        ({"db": db | {"command": "serve --datadir /srv"}}, "new data directory /srv"),
+        ({"db": db | {"image": db["image"].replace(":17", ":18")}}, "mysql-lab:17 has written its data"),
+        ({"db": db | {"scale": 2, "x-fleet": {}}}, "its replicas write"),
+        ({"db": db | {"x-fleet": {}}}, 'it loses x-fleet: {MirrorIntervalSec: "1h"}'),
+        ({"db": db | {"x-fleet": {"Sticky": "no"}}}, "without its data"),
+        ({"db": db | {"x-fleet": db["x-fleet"] | {"MachineMetadata": "disk=ssd"}}}, "machines that fit"),
+        ({"db": None, "pg": db | {"x-fleet": db["x-fleet"] | {"MachineOf": "web"}}}, "away from the data"),
+        ({"web": web | {"volumes": ["data:/data"]}}, "has the data of db"),
+        ({"db": None, "pg": db | {"volumes": ["other:/data", "logs:/logs"]}}, moved),
+        ({"db": None, "pg": db | {"environment": db["environment"] | {"PASSWORD": "s3cret-new"}}}, lost),
+        ({"db": db | {"environment": {"PGDATA": "/data/pg"}}}, lost),
+        ({"db": db | {"environment": db["environment"] | {"PASSWORD": ""}}}, lost),
+        ({"web": web | {"environment": {"URL": "postgres://db:8080/a"}}}, "--update-credentials"),
+        ({"web": web | {"environment": {"URL": "postgres://shop:${NO_PASSWORD}@db:8080/b"}}}, "NO_PASSWORD is not set"),
+        ({"web": web | {"environment": web["environment"] | {"COLOR": "${COLOR}"}}}, "${COLOR:-DEFAULT}"),
+    ]
+    for edit, why in cases:
+        project.file = good | {"services": {name: keys for name, keys in (good["services"] | edit).items() if keys}}
+        project.run(f"{APPLY} --prune", 1, why, "compose.yaml: line ")
+    for services in ({"web": web, "pg": db}, {"web": web | {"scale": 2}, "db": db}, {"web": web, "db": db | {"profiles": ["x"]}}):
+        project.file = good | {"services": services}
+        project.run(f"{APPLY} --force", 1, "use --prune")
+    project.file = good | {"name": "store"}
+    project.run(APPLY, 1, 'write "name: edits"')
+    project.run(f"mkdir sub; mv compose.yaml sub; cd sub; DB_PASSWORD=s3cret-one {APPLY}", 1, 'write "name: edits"')
+    project.file = good
+    project.run(f"mkdir ../rival; cp compose.yaml ../rival; cd ../rival; {GIT.format('rival/site')}; {APPLY} --prune", 1,
+                "of another repository")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=900)
+def test_no_edit_loses_data_without_the_users_word(cluster: Cluster) -> None:
+    project = shop(cluster, "edits")
+    services = project.file["services"]
+    services["db"]["x-fleet"]["MirrorIntervalSec"] = "1h"
+    project.apply(starts="web db", before=GIT.format("acme/edits") + ";")
+    first = project.containers()
+    check_refusals(project)
+    assert project.containers() == first
+    project.run("fleetctl diff compose.yaml")
+
+    services["db"]["volumes"][0] = "other:/data"
+    project.apply("--force", starts="db")
+    assert project.containers()["db"].markers != first["db"].markers
+    project.run("fleetctl rollback edits-db")
+    project.run(APPLY, 1, "name: systemd-edits-data")
+    project.file["volumes"]["other"] = {"name": "systemd-edits-data"}
+    services["pg"] = services.pop("db")
+    project.apply("--prune", starts="pg")
+    assert project.containers()["pg"].markers == first["db"].markers
+
+    with_addresses(cluster).push("web:1", Image("newer"))
+    project.apply()
+    project.apply("--pull", starts="web")
+    project.write("prod.yaml", "services: {web: {environment: {MODE: prod}}}")
+    project.run(f"{APPLY} prod.yaml && fleetctl exec edits-web cat /www/index.html", 0, "newer")
+    project.run(APPLY, 1, "it was applied with prod.yaml")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=900)
+def test_a_preview_is_apart_and_leaves_nothing(cluster: Cluster) -> None:
+    project = shop(cluster, "site")
+    web = project.file["services"]["web"]
+    web["x-fleet"]["Publish"] = "http://${SITE:-www}.example.test"
+    project.file["volumes"]["data"] = {"name": "site-rows"}
+    project.run(APPLY, 1, "http://www.example.test is not served", "fleetctl add --now publish")
+    for one in cluster.hosts:
+        prepare(one)
+    project.run("fleetctl add --now publish")
+    assert "Published http://www.example.test" in project.apply()
+
+    def inventory() -> str:
+        return project.run("fleetctl list-unit-files --fields=unit; fleetctl list-credentials | cut -f1; "
+                           "podman volume ls -q | sort")
+
+    before, original = inventory(), project.containers()
+    project.run(f"{APPLY} --as=pr-12", 1, "www.example.test")
+    assert inventory() == before
+    preview = f"SITE=pr-12 DB_PASSWORD=s3cret-preview {APPLY} --as=pr-12"
+    project.run(preview, 0, "Published http://pr-12.example.test")
+    has_password(project, "pr-12-site-db", "s3cret-preview")
+    project.run("fleetctl exec pr-12-site-db sh -c '! test -e /data/marker && echo preview >/www/index.html'")
+    project.run("fleetctl exec pr-12-site-web wget -qO- db:8080", 0, "preview")
+    web["environment"]["DATABASE"] = web["environment"].pop("URL")
+    project.run(preview)
+    project.run("fleetctl destroy --purge pr-12/")
+    wait_until(inventory, 30, "the preview to be gone", accept=lambda now: now == before)
+    assert project.containers() == original
+
+    web["command"] = ["sh", "-c", "trap exit TERM; nc -ll -p 8080 -e echo -e 'HTTP/1.0 500 No\\r\\n\\r' & wait"]
+    project.run(f"SITE=new {APPLY} --as=new --deadline=60s", 1, "http://new.example.test is not served")
+
+
+def draw_edit(chance: random.Random, services: dict[str, Any], fresh: str) -> tuple[str, set[str]]:
+    """Edits the services. Returns the kind of the edit, and the services that may get a new container."""
+    name = chance.choice(sorted(services))
+    keys, volume = services[name], chance.choice("abcdef")
+    kind = chance.choice("add add remove rename variable order mount mount unmount source target scale secret".split())
+    if kind == "add":
+        name = fresh
+        services[name] = service(keys["image"], environment={"TOKEN": "${TOKEN}"}, volumes=[f"{volume}:/data"])
+    elif kind == "remove" and len(services) > 1:
+        del services[name]
+    elif kind == "rename":
+        services[fresh] = services.pop(name)
+        name = fresh
+    elif kind == "variable":
+        keys["environment"]["STEP"] = fresh
+    elif kind == "mount":
+        keys["volumes"].append(chance.choice([f"{volume}:/{fresh}", f"/{fresh}"]))
+    elif kind in ("unmount", "source", "target") and keys["volumes"]:
+        source, colon, target = keys["volumes"].pop().rpartition(":")
+        keys["volumes"] += {"unmount": [], "source": [f"{volume}:{target}"], "target": [f"{source}{colon}/{fresh}"]}[kind]
+    elif kind == "scale":
+        keys["scale"] = 3 - keys.get("scale", 1)
+    elif kind == "secret":
+        keys["environment"]["TOKEN"] = chance.choice(["", "s3cret-other", "${TOKEN:-dev}", "${NO_TOKEN}"])
+    else:
+        services[name] = dict(reversed(services.pop(name).items()))
+        return "order", set()
+    return kind, {name}
+
+
+@lab_test(tier="long", hosts=1, deadline_s=1800)
+def test_random_edits_keep_data_or_are_refused(cluster: Cluster) -> None:
+    seed = int(os.environ.get("FLEET_LAB_SEED", "1"))
+    chance, counts = random.Random(seed), Counter[str]()
+    image = with_addresses(cluster).push("web:1", Image("web"))
+    project = Project(cluster, f"seed{seed}", {name: service(image, environment={"TOKEN": "${TOKEN}"}, volumes=volumes)
+                                               for name, volumes in (("db", ["a:/data"]), ("web", []))},
+                      volumes={name: {} for name in "abcdef"})
+    project.write(".env", "TOKEN=s3cret-one\n")
+    project.apply(starts="db web")
+    old = project.containers()
+    for step in range(40):
+        good = copy.deepcopy(project.file)
+        kind, edited = draw_edit(chance, project.file["services"], f"s{step}")
+        code, output = project.attempt(f"{APPLY} {chance.choice(['', '--prune', '--prune'])}")
+        new = project.containers()
+        story = f"seed {seed}, step {step}, {kind} of {edited}:\n{json.dumps(project.file)}\n{output}\n{old}\n{new}"
+        counts["refused" if code else "applied"] += 1
+        if code != 0:
+            assert new == old and kind not in ("order", "variable"), story
+            assert re.search("Error.*(--prune|--force|--update-credentials|set-credential|x-fleet)", output), story
+            project.file = good
+            continue
+        assert {name.split("_")[0] for name in new} == set(project.file["services"]), story
+        writers = Counter(marker for one in new.values() for marker in set(one.markers.values()))
+        assert max(writers.values(), default=0) <= 1, story
+        for name, one in old.items():
+            if kind != "remove" or name not in edited:
+                assert any(one.markers.items() <= other.markers.items() for other in new.values()), story
+        for name in (name for name in new if name not in old or new[name].id != old[name].id):
+            assert name.split("_")[0] in edited, story
+            has_password(project, f"{project.name}-{name.replace('_', '@')}", "TOKEN=s3cret-one")
+        old = new
+    print(dict(counts))
+    assert min(counts["refused"], counts["applied"]) >= 8, counts
