@@ -16,7 +16,7 @@ units_libunits_a_SOURCES = \
 	units/exec_line.c units/exec_line.h \
 	units/file.c units/file.h \
 	units/dynamic_user.c units/dynamic_user.h \
-	units/files/manifest.c units/files/manifest.h \
+	units/files/images.h units/files/manifest.c units/files/manifest.h \
 	units/files/named_paths.c units/files/named_paths.h \
 	units/files/path_warnings.c \
 	units/health/health.c units/health/health.h \

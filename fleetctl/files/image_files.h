@@ -3,9 +3,8 @@
 #pragma once
 
 #include "base/name_map.h"
+#include "units/files/images.h"
 #include "units/files/manifest.h"
-
-#define IMAGES_DIRECTORY ".images/" /* Below %Y/, with a subdirectory for the image. */
 
 /* All zero is an empty one. */
 struct image_files {

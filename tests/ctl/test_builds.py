@@ -56,9 +56,9 @@ def test_what_cannot_be_built_is_refused_before_the_builder_runs(b: Bench) -> No
         b.expect(["verify", "d"], 1, None, [why])
     files = {"web.container": CONTAINER, "web.build": BUILD + "DNS=none\n"}
     given(b, files)
-    b.expect(["verify", "--fatal-warnings", "d"], 0, None, "")
     refused(b, "no equivalent of DNS=", builder="docker")
     refused(b, "not installed", builder="absent")
+    b.expect(["verify", "--fatal-warnings", "d"], 0, None, "")
     given(b, files, level=13)
     refused(b, "require fleet 3.2.0")
 

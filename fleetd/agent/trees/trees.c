@@ -15,9 +15,11 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/name_map.h"
+#include "base/name_set.h"
 #include "base/times.h"
 #include "fleetd/agent/trees/tree_disk.h"
 #include "protocol/decode.h"
+#include "units/files/images.h"
 
 #define PAUSE_MS      3000u
 #define CHECK_MS      5000u
@@ -449,12 +451,45 @@ static void begin_check(struct trees *trees)
     queue_job(trees);
 }
 
+/* Podman verifies the layers that it reads, and skips those that it has. So a release need not read the
+ * layers that it shares with an unchanged tree. */
+static void list_shared_layers(const struct trees *trees, const struct tree *tree, struct strlist *ret)
+{
+    _cleanup_(name_set_done) struct name_set layers = {0};
+
+    for (size_t i = 0; i < tree->manifest.count; i++) {
+        const struct manifest_entry *entry = &tree->manifest.entries[i];
+
+        if (entry->is_large && str_has_prefix(entry->path, IMAGES_DIRECTORY))
+            name_set_add(&layers, entry->hash);
+    }
+    if (name_set_count(&layers) == 0)
+        return;
+    NAME_MAP_FOREACH (struct verified_tree, other, &trees->verified) {
+        bool is_checked = false;
+
+        for (size_t i = 0; i < other->manifest.count; i++) {
+            const struct manifest_entry *entry = &other->manifest.entries[i];
+
+            if (!entry->is_large || !name_set_has(&layers, entry->hash))
+                continue;
+            if (!is_checked && !is_verified(trees, name_map_name(other)))
+                break;
+            is_checked = true;
+            name_set_remove(&layers, entry->hash);
+            strlist_take(ret, large_name(entry));
+        }
+    }
+}
+
 /* 'tree' NULL: sweeps, and keeps the large files of the trees that are not built yet. */
 static void begin_job(struct trees *trees, struct tree *tree)
 {
     trees->job = (struct job){.work.data = trees, .tree = tree};
-    if (tree != NULL)
+    if (tree != NULL) {
         strlist_copy(&trees->job.verified, &tree->fetched);
+        list_shared_layers(trees, tree, &trees->job.verified);
+    }
     for (const struct tree *t = trees->unready; t != NULL && tree == NULL; t = t->next)
         for (size_t i = 0; i < t->manifest.count; i++)
             if (t->manifest.entries[i].is_large)

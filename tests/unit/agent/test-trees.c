@@ -3,6 +3,7 @@
  */
 #include <config.h>
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -68,10 +69,10 @@ static void ignore(void *data)
 {
 }
 
-static void make_sample(struct sample *sample, const char *conf)
+static void make_sample(struct sample *sample, char *path, const char *conf)
 {
     _cleanup_(manifest_done) struct manifest manifest = {0};
-    struct manifest_entry program = {"bin/web", MANIFEST_PROGRAM, true, strlen(PROGRAM), ""},
+    struct manifest_entry program = {path, MANIFEST_PROGRAM, true, strlen(PROGRAM), ""},
                           file = {.path = "conf/it's \"a\" file", .size = strlen(conf)};
 
     file_hash(PROGRAM, program.size, program.hash);
@@ -80,6 +81,7 @@ static void make_sample(struct sample *sample, const char *conf)
     manifest_add(&manifest, &file);
     manifest_add(&manifest, &(struct manifest_entry){.path = "empty/too", .kind = MANIFEST_DIRECTORY});
     sample->conf = conf;
+    free(sample->manifest);
     sample->manifest = manifest_encode(&manifest, &sample->size);
     file_hash(sample->manifest, sample->size, sample->hash);
 }
@@ -94,8 +96,8 @@ static int setup(void **state)
     assert_non_null(mkdtemp(world->directory));
     uv_loop_init(&world->loop);
     world->trees = trees_new(&world->loop, world->directory, &source, world);
-    make_sample(&world->samples[0], "one\r\n");
-    make_sample(&world->samples[1], "");
+    make_sample(&world->samples[0], "bin/web", "one\r\n");
+    make_sample(&world->samples[1], "bin/web", "");
     return 0;
 }
 
@@ -234,6 +236,39 @@ static void test_a_changed_program_is_not_passed_on_to_the_next_tree(void **stat
     assert_int_equal(stat_of(world, world->samples[1].hash, "bin/web").st_size, strlen(PROGRAM));
     tree_request_release(one);
     tree_request_release(two);
+}
+
+/* Overwrites a layer of the first tree, and returns whether the second tree fetches it again. */
+static bool notices_changed_layer(struct world *world, bool keeps_time)
+{
+    _cleanup_(freep) char *path = NULL;
+    _cleanup_(closep) int fd = -1;
+    struct tree_request *one;
+    struct timespec time;
+
+    make_sample(&world->samples[0], ".images/a/layer", "one");
+    make_sample(&world->samples[1], ".images/b/layer", "two");
+    one = request(world, &world->samples[0]);
+    deliver_program(world);
+    path = xasprintf("%s/%s/.images/a/layer", world->directory, world->samples[0].hash);
+    time = stat_of(world, world->samples[0].hash, ".images/a/layer").st_mtim;
+    time.tv_sec += !keeps_time;
+    fd = open(path, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(write(fd, "?", 1), 1);
+    assert_int_equal(futimens(fd, (struct timespec[]){time, time}), 0);
+    tree_request_release(request(world, &world->samples[1]));
+    tree_request_release(one);
+    return world->fetches == 2;
+}
+
+static void test_a_shared_layer_is_not_read_again(void **state)
+{
+    assert_false(notices_changed_layer(*state, true));
+}
+
+static void test_a_changed_layer_is_fetched_again(void **state)
+{
+    assert_true(notices_changed_layer(*state, false));
 }
 
 static void test_a_changed_tree_is_repaired_in_place(void **state)
@@ -385,6 +420,8 @@ int main(void)
         TEST(test_another_tree_continues_a_cancelled_download),
         TEST(test_a_changed_program_is_not_passed_on_to_the_next_tree),
         TEST(test_a_source_that_is_away_fails_no_rollout),
+        TEST(test_a_shared_layer_is_not_read_again),
+        TEST(test_a_changed_layer_is_fetched_again),
         TEST(test_a_changed_tree_is_repaired_in_place),
         TEST(test_a_file_that_others_can_change_is_replaced),
         TEST(test_a_repair_follows_no_link),
