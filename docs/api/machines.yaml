@@ -4,12 +4,16 @@ paths:
     get:
       operationId: listMachines
       summary: List the machines, sorted by ID
-      description: A unit with MayRead=machines needs no role on /run/fleet/units.sock.
+      description: >-
+        A unit with MayRead=machines needs no role on /run/fleet/units.sock. The list's version covers all pages, but not the
+        machines' units, memory, processors and rebootRequired.
       x-role: viewer
       x-releaser: true
       parameters:
         - {name: lost, in: query, schema: {type: string, enum: ["yes"]}, description: "Also lists the lost machines."}
         - {name: stored, in: query, schema: {type: string, enum: ["yes"]}, description: "Adds storedMetadata."}
+        - $ref: listAfter
+        - $ref: listWaitMs
         - $ref: pageSize
         - $ref: nextPageToken
         - $ref: stale
@@ -21,6 +25,8 @@ paths:
             properties:
               machines: {type: array, items: {$ref: Machine}}
               nextPageToken: {$ref: PageToken}
+              version: {type: string, description: "For the parameter after."}
+        204: {description: "The list still has the version in after."}
     patch:
       operationId: changeMetadata
       summary: Change the metadata of machines

@@ -8,8 +8,12 @@ paths:
         If the host reaches no leader within 5 seconds, the status is 200, with the one problem no-leader. So an empty list always
         means that all is well. A unit with MayRead=problems needs no role on /run/fleet/units.sock.
       x-role: viewer
+      parameters:
+        - $ref: listAfter
+        - $ref: listWaitMs
       responses:
         200: {description: "The problems.", schema: {$ref: Problems}}
+        204: {description: "The list still has the version in after."}
 
   /fleet/v1/events:
     get:
@@ -220,6 +224,7 @@ components:
         warnings: {$ref: Count}
         leftOut: {$ref: Count, description: "The problems beyond the first 1000."}
         problems: {type: array, items: {$ref: Problem}}
+        version: {type: string, description: "For the parameter after."}
         failovers: {type: array, items: {$ref: Event}, description: "Only in GET /problems: the latest 100 events unit.failed-over of the last 24 hours, if any."}
 
     Notice:

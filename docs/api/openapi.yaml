@@ -29,6 +29,14 @@ components:
       in: query
       schema: {type: string, enum: ["yes"]}
       description: "The contacted machine responds from its own copy of the data, even without a leader."
+    listAfter:
+      name: after
+      in: query
+      schema: {type: string}
+      description: >-
+        Waits while the list has this version. Begin with an empty value. The response has no version without this parameter,
+        with stale, without a leader, and below feature level 14.
+    listWaitMs: {name: waitMs, in: query, schema: {type: integer, default: 30000}, description: "With after: the longest wait; at most 60000."}
     pageSize:
       name: pageSize
       in: query

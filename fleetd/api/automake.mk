@@ -57,6 +57,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/admin/feature_level.c \
 	fleetd/api/admin/join_tokens.c \
 	fleetd/api/admin/settings.c \
+	fleetd/api/list_wait.c fleetd/api/list_wait.h \
 	fleetd/api/machines/changes.c \
 	fleetd/api/machines/machines.c fleetd/api/machines/machines.h \
 	fleetd/api/machines/members.c fleetd/api/machines/members.h \

@@ -382,6 +382,8 @@ bool api_request_lasts(const Fleet__ApiRequest *request)
 {
     const struct api_method *method = method_of(request);
 
+    if (method != NULL && (method->answer == api_machines_get || method->answer == api_problems_get))
+        return first_value(request, "after")[0] != '\0'; /* list_wait.h */
     return method != NULL && (method->kind == API_WAIT || method->kind == API_ORDER);
 }
 

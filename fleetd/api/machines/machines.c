@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/authorize.h"
+#include "fleetd/api/list_wait.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/routes.h"
@@ -180,7 +181,7 @@ static const struct registry_machine **listed_machines(const struct api_request 
     return machines;
 }
 
-int api_machines_get(struct api_request *request, struct err *err)
+static int build_page(const struct api_request *request, json_t **ret, struct err *err)
 {
     _cleanup_(freep) const struct registry_machine **machines = NULL;
     struct api_page page;
@@ -193,7 +194,42 @@ int api_machines_get(struct api_request *request, struct err *err)
         if (api_page_wants(&page, machines[i]->id))
             api_page_add(&page, api_is_releaser(request) ? name_json(machines[i])
                                                          : machine_json(request, machines[i]));
-    return api_answer_json(request, api_page_end(&page, "machines"));
+    *ret = api_page_end(&page, "machines");
+    return 0;
+}
+
+static void summarize_labels(const struct registry_label *labels, size_t count, struct strbuf *text)
+{
+    for (size_t i = 0; i < count; i++)
+        strbuf_addf(text, "%s=%s,", labels[i].key, labels[i].value ?: "");
+    strbuf_add(text, "\n");
+}
+
+/* The load is left out, because it changes all the time. */
+static void summarize(const struct api_request *request, struct strbuf *text)
+{
+    size_t count;
+    _cleanup_(freep) const struct registry_machine **machines = listed_machines(request, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_machine *m = machines[i];
+
+        strbuf_addf(text, "%s %s ", m->id, m->hostname);
+        if (api_is_releaser(request))
+            continue;
+        strbuf_addf(text, "%s %s %s %s %s %s ", m->public_ip, m->cluster_address, m->version,
+                    api_machine_state(api_scheduler(request), m), api_machine_availability(m),
+                    m->reboot != NULL ? reboot_state_to_string(m->reboot->state) : "");
+        summarize_labels(m->labels, m->label_count, text);
+        summarize_labels(m->override_labels, m->override_label_count, text);
+    }
+}
+
+int api_machines_get(struct api_request *request, struct err *err)
+{
+    static const struct waited_list list = {build_page, summarize};
+
+    return api_answer_list(request, &list, err);
 }
 
 /* ---- explaining ---- */

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/api/events/events.h"
+#include "fleetd/api/list_wait.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -123,17 +124,34 @@ static json_t *recent_failovers(const struct api_request *request)
     return list;
 }
 
+static int build_list(const struct api_request *request, json_t **ret, struct err *err)
+{
+    json_t *failovers = recent_failovers(request);
+
+    *ret = api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX - http_json_size(failovers));
+    http_json_set_array(*ret, "failovers", failovers);
+    return 0;
+}
+
+static void summarize(const struct api_request *request, struct strbuf *text)
+{
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    _cleanup_(freep) char *printed = NULL;
+    size_t size;
+
+    build_list(request, &json, NULL);
+    printed = http_json_print(json, &size);
+    strbuf_add_bytes(text, printed, size);
+}
+
 int api_problems_get(struct api_request *request, struct err *err)
 {
+    static const struct waited_list list = {build_list, summarize};
     const struct scheduler *scheduler = api_scheduler(request);
-    json_t *json, *failovers;
 
     /* Below this level, a new leader knows only what the machines have told it. The asked host retries. */
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS &&
         scheduler_is_gathering(scheduler, api_now_ms(request->api)))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-    failovers = recent_failovers(request);
-    json = api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX - http_json_size(failovers));
-    http_json_set_array(json, "failovers", failovers);
-    return api_answer_json(request, json);
+    return api_answer_list(request, &list, err);
 }

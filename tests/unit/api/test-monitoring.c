@@ -53,6 +53,52 @@ static size_t count_in(const char *text, const char *piece)
 
 /* ---- problems ---- */
 
+/* Returns the query that waits for the next version of the list. The caller owns it. */
+static char *query_after(struct world *w, const char *path)
+{
+    json_auto_t *json = NULL;
+
+    ask_raw(w, &(struct ask){.method = "GET", .path = path, .query = "after="});
+    json = json_loads(w->body, 0, NULL);
+    return xasprintf("waitMs=5000&after=%s", json_string_value(json_object_get(json, "version")));
+}
+
+static void test_lists_wait_for_a_change(void **state)
+{
+    static const char *const paths[] = {V1 "/problems", V1 "/machines"};
+    const struct problem disk = problem_of(PROBLEM_DISK_LOW, "", ID_A);
+    struct world *w = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        _cleanup_(freep) char *query = query_after(w, paths[i]);
+        const struct ask request = {.method = "GET", .path = paths[i], .query = query};
+        unsigned answers;
+
+        assert_int_not_equal(ask_raw(w, &request), 0);
+        answers = w->answers;
+        api_tick(w->api, w->now_ms += 4999);
+        assert_int_equal(w->answers, answers);
+        api_tick(w->api, w->now_ms += 1);
+        assert_int_equal(w->status, 204);
+
+        assert_int_not_equal(ask_raw(w, &request), 0);
+        if (i == 0)
+            w->scheduler.problems[PROBLEM_DISK_LOW] = &disk;
+        else
+            add_machine(w, ID_B, "gamma", "10.0.0.2", 2);
+        api_tick(w->api, w->now_ms += 1000);
+        assert_has(w, i == 0 ? "disk-low" : "gamma");
+        assert_int_equal(ask_raw(w, &request), 0);
+    }
+}
+
+static void test_no_list_waits_beside_an_older_host(void **state)
+{
+    ask_raw(*state, &(struct ask){.method = "GET", .path = V1 "/problems", .query = "after="});
+    assert_has(*state, "\"problems\"");
+    assert_lacks(*state, "version");
+}
+
 static void test_problems(void **state)
 {
     const struct problem disk = problem_of(PROBLEM_DISK_LOW, "", ID_A),
@@ -484,6 +530,8 @@ static void test_overview_is_bounded_and_shared(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_lists_wait_for_a_change, world_setup_newest, world_teardown),
+        TEST(test_no_list_waits_beside_an_older_host),
         NEWEST(test_problems),
         NEWEST(test_many_problems_are_counted),
         NEWEST(test_new_cluster_has_every_kind_at_zero),
