@@ -175,6 +175,23 @@ static bool is_unit(const char *path)
            (kind != QUADLET_NONE ? quadlet_is_scheduled(kind) : unit_name_check(path, NULL) == 0);
 }
 
+/* Replaces each ${KEY} by that setting. */
+static void add_value(struct strbuf *text, const struct addon_settings *settings, const char *value)
+{
+    for (const char *begin, *end; (begin = strstr(value, "${")) != NULL && (end = strchr(begin, '}')) != NULL;
+         value = end + 1) {
+        _cleanup_(freep) char *key = xstrndup(begin + 2, (size_t)(end - begin) - 2);
+        const struct addon_setting *setting = name_map_get(&settings->by_key, key);
+
+        strbuf_add_bytes(text, value, (size_t)(begin - value));
+        if (setting != NULL && setting->value != NULL)
+            strbuf_add_bytes(text, setting->value, strcspn(setting->value, "\r\n"));
+        else
+            strbuf_addf(text, "${%s}", key);
+    }
+    strbuf_addf(text, "%s\n", value);
+}
+
 static int write_dropin(const char *top, const struct addon_settings *settings, const char *unit)
 {
     const struct addon *addon = settings->addon;
@@ -185,8 +202,10 @@ static int write_dropin(const char *top, const struct addon_settings *settings, 
     UNIT_OPTION_FOREACH (option, addon->manifest, NULL, NULL) {
         _cleanup_(freep) char *section = addon_settings_section(settings, option);
 
-        if (section != NULL && streq(section, unit))
-            strbuf_addf(&text, "%s=%s\n", option->name, option->value);
+        if (section != NULL && streq(section, unit)) {
+            strbuf_addf(&text, "%s=", option->name);
+            add_value(&text, settings, option->value);
+        }
     }
     return write_file(top, name, text.text, text.size, 0644);
 }

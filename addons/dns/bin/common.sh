@@ -34,13 +34,17 @@ def full: if contains(":") then (8 - (groups | length)) as $zeros
 | (.hostname // "" | ascii_downcase | gsub("[^a-z0-9.-]"; "_")) as $name
 | [.id, "\($name).", .state // "unknown", ($hosts == "" or any($hosts | split("\n")[]; . == $name)),
    (.metadata.outer_ipv4 // $own | if is_ipv4 then . else "-" end),
-   (.metadata.outer_ipv6 // $own | ascii_downcase | if is_ipv6 then full else "-" end)] | map(tostring) | join(" ")'
+   (.metadata.outer_ipv6 // $own | ascii_downcase | if is_ipv6 then full else "-" end),
+   (.reboot | IN("draining", "rebooting") | not)] | map(tostring) | join(" ")'
 
-# Prints "ID NAME. STATE IS-ENTRY IPV4 IPV6" for each machine, with "-" for a missing address. Fails without a leader.
-list_hosts()
+# Fails without a leader. With the version of an earlier list, it waits for a change, and prints nothing after a minute without one.
+get_machines()
 {
-    local list
-    list=$(curl -q --fail --silent --max-time 10 --noproxy '*' --unix-socket /run/fleet/units.sock \
-        'http://localhost/fleet/v1/machines?lost=yes&pageSize=65535') || return
-    jq -r --arg hosts "$(names "$HOSTS")" "$ADDRESSES" <<<"$list"
+    curl -q --fail --silent --max-time 75 --noproxy '*' --unix-socket /run/fleet/units.sock \
+        "http://localhost/fleet/v1/machines?lost=yes&pageSize=65535&waitMs=60000&after=$1"
 }
+
+# Reads that list. Prints "ID NAME. STATE IS-ENTRY IPV4 IPV6 STAYS-UP" for each machine, with "-" for a missing address.
+print_hosts() { jq -r --arg hosts "$(names "$HOSTS")" "$ADDRESSES"; }
+
+list_hosts() { get_machines '' | print_hosts; }

@@ -733,10 +733,28 @@ static void test_a_queue_that_cannot_begin_fails(void **state)
     world_done(&lab.w);
 }
 
+/* The new leader's count ends after the time limit of the drain. */
+static void test_a_unit_delays_the_reboot(void **state)
+{
+    struct lab lab;
+
+    begin(&lab, 3, 3);
+    runs(&lab, X, "[Service]\nExecStart=/bin/true\n[X-Fleet]\nGlobal=yes\nRebootDelaySec=1h\n");
+    user_queues(&lab, "c", .parallel = 1);
+    passes(&lab, REBOOT_DELAY_MAX_MS - TTL_MS);
+    elects(&lab, 1);
+    passes(&lab, REBOOT_DELAY_MAX_MS - TTL_MS);
+    assert_entry(&lab, 'c', REBOOT_DRAINING, "RebootDelaySec= of " X);
+    passes(&lab, 2 * TTL_MS);
+    assert_string_equal(lab.orders, "c");
+    world_done(&lab.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_a_boot_ends_rebooting_well),
+        cmocka_unit_test(test_a_unit_delays_the_reboot),
         cmocka_unit_test(test_a_late_step_changes_nothing),
         cmocka_unit_test(test_a_snapshot_keeps_the_queue_and_a_backup_cancels_it),
         cmocka_unit_test(test_all_reboot_once_and_the_leader_last),
