@@ -58,6 +58,13 @@ static json_t *collect_failures(const struct overview *o)
     return names;
 }
 
+const char *overview_planned_absence(const json_t *machine)
+{
+    if (streq(ctl_api_text(machine, "reboot"), "rebooting"))
+        return "rebooting";
+    return streq(ctl_api_text(machine, "state"), "shutting-down") ? "shutting down" : NULL;
+}
+
 /* systemd also calls a unit "failed" if its process has exited with an error at a stop. So for a unit that is
  * not launched, the leader's problems decide. */
 static enum activity judged_activity(const struct overview *o, const json_t *failures, const json_t *state)
@@ -65,6 +72,9 @@ static enum activity judged_activity(const struct overview *o, const json_t *fai
     const char *name = ctl_api_text(state, "name");
     const enum activity activity = reported_activity(state);
 
+    if (activity == ACTIVITY_FINISHED &&
+        overview_planned_absence(json_object_get(o->by_id, ctl_api_text(state, "machineID"))) != NULL)
+        return ACTIVITY_WAITING; /* The shutdown has stopped it. */
     return activity == ACTIVITY_FAILED && failures != NULL && json_object_get(failures, name) == NULL &&
                    !streq(ctl_api_text(json_object_get(o->by_name, name), "desiredState"), "launched")
                ? ACTIVITY_FINISHED
@@ -118,6 +128,18 @@ json_t *overview_count_units(const struct overview *o)
     for (i = 0; i < ACTIVITY_COUNT; i++)
         json_object_set_new(json, words[i], json_integer((json_int_t)counts[i]));
     return json;
+}
+
+json_t *overview_waiting_units(const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *activities = collect_activities(o);
+    json_t *names = json_object();
+
+    JSON_FOREACH (unit, o->units)
+        if (!unit_name_is_template(ctl_api_text(unit, "name")) &&
+            activity_of(unit, activities) == ACTIVITY_WAITING)
+            json_object_set_new(names, ctl_api_text(unit, "name"), json_true());
+    return names;
 }
 
 /* ---- templates ---- */

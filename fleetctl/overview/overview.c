@@ -63,8 +63,9 @@ static bool machine_is(const struct overview *o, const json_t *machine, const ch
     return streq(ctl_api_text(machine, "state"), word) || streq(availability, word);
 }
 
-static const char *const machine_words[] = {"lost",    "missing",  "hung",     "suspected", "stopped",
-                                            "joining", "cordoned", "draining", "drained"};
+static const char *const machine_words[] = {"lost",    "missing",   "hung",         "suspected",
+                                            "stopped", "joining",   "cordoned",     "draining",
+                                            "drained", "rebooting", "shutting-down"};
 
 static void find_machines(const struct overview *o, const char *word, struct strlist *names)
 {
@@ -216,23 +217,47 @@ static void print_restarted(const struct overview *o)
     print_rows("Restarted", &rows, ROWS_MAX);
 }
 
-/* The units that wait for their Needs=, and those without a machine that no problem names. */
-static void print_waiting(const struct overview *o)
+/* The list of units has only the reason for a placement. The caller owns the text. */
+static char *ask_why_it_waits(const struct ctl *ctl, const char *name)
 {
-    _cleanup_(json_decrefp) json_t *troubled = json_object();
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:[s],s:i}", "units", name, "timeoutMs", 0),
+                                   *reply = NULL;
+    const char *reason;
+
+    ctl_api_call(ctl->api, "POST", "wait", body, 0, &reply, NULL);
+    reason = ctl_api_text(json_array_get(json_object_get(reply, "units"), 0), "reason");
+    return xasprintf("%s: %s", name, reason[0] != '\0' ? reason : "no machine has reported its start yet");
+}
+
+/* The units that wait for their Needs=, and the other waiting ones that no error explains. */
+static void print_waiting(const struct ctl *ctl, const struct overview *o)
+{
+    _cleanup_(json_decrefp) json_t *troubled = json_object(), *waiting = overview_waiting_units(o);
     _cleanup_(strlist_done) struct strlist rows = {0};
 
     JSON_FOREACH (item, json_object_get(o->problems, "problems"))
-        json_object_set_new(troubled, ctl_api_text(item, "unit"), json_true());
+        if (!streq(ctl_api_text(item, "severity"), "warning"))
+            json_object_set_new(troubled, ctl_api_text(item, "unit"), json_true());
     JSON_FOREACH (item, o->units) {
         const char *name = ctl_api_text(item, "name"), *reason = ctl_api_text(item, "reason");
+        const json_t *machine = json_object_get(o->by_id, ctl_api_text(item, "machineID"));
+        const bool is_explained = json_object_get(troubled, name) != NULL;
 
         if (json_object_get(item, "need") != NULL)
             strlist_take(&rows,
                          xasprintf("%s is %s", name, ctl_api_text(json_object_get(item, "need"), "reason")));
-        else if (json_object_get(troubled, name) == NULL && overview_lacks_machine(item))
+        else if (!is_explained && overview_lacks_machine(item))
             strlist_take(&rows,
                          xasprintf("%s has no machine%s%s", name, reason[0] != '\0' ? ": " : "", reason));
+        else if (is_explained || ctl->stale || json_object_get(waiting, name) == NULL ||
+                 machine_is(o, machine, "lost"))
+            continue;
+        else if (overview_planned_absence(machine) != NULL)
+            strlist_take(&rows,
+                         xasprintf("%s waits for %s, which is %s", name, ctl_api_text(machine, "hostname"),
+                                   overview_planned_absence(machine)));
+        else
+            strlist_take(&rows, rows.count < ROWS_MAX ? ask_why_it_waits(ctl, name) : xstrdup(name));
     }
     print_rows("Waiting", &rows, ROWS_MAX);
 }
@@ -337,7 +362,7 @@ static void print_lists(struct ctl *ctl, const struct overview *o)
     print_unit_counts(o);
     print_templates(o);
     print_restarted(o);
-    print_waiting(o);
+    print_waiting(ctl, o);
     print_in_progress(o);
     print_rollouts(ctl);
     print_mirrors(ctl);

@@ -52,6 +52,20 @@ def test_a_warning_is_no_emergency(b: Bench) -> None:
     assert "disk-low" in on_terminal(b, "status")[0][-1]
 
 
+def test_status_says_why_each_unit_waits(b: Bench) -> None:
+    b.fake.on("GET", "/problems", json=problems())
+    b.fake.on("GET", "/machines", json={"machines": [
+        {"id": "a" * 32, "hostname": "node1", "state": "ready"},
+        {"id": "b" * 32, "hostname": "node2", "state": "rebooting", "reboot": "rebooting"}]})
+    for name, machine in (("db.service", "b"), ("web.service", "a")):
+        b.fake.add(name, SERVICE, "launched", machine=machine * 32)
+    b.fake.on("GET", "/members", json={"voters": 1, "members": []})
+    b.fake.states = [{"name": "db.service", "machineID": "b" * 32, "systemdActiveState": "inactive", "result": "done"}]
+    b.fake.fates["web.service"] = {"settled": False, "state": "waiting", "reason": "pulling its image"}
+    b.expect(["status"], 0, ["1 rebooting (node2)", "Units: 2 waiting", "web.service: pulling its image\n",
+                             "Waiting: db.service waits for node2, which is rebooting\n"], "")
+
+
 def test_status_prints_problems_with_reason_and_advice(b: Bench) -> None:
     four_replicas(b)
     b.fake.on("GET", "/problems", json=problems(LOST, FAILED, DISK, left_out=2))
