@@ -20,6 +20,7 @@ DEADLINE_S = 600
 SERVICE = "[Service]\nExecStart=/bin/sleep {seconds}\n"
 JOB = "[Service]\nType=oneshot\nExecStart=/bin/true\n"
 FOREVER_S = 1000000
+STAMPED = "/usr/local/bin/stamped"  # peers.py installs it.
 
 
 def run(*command: str) -> None:
@@ -35,6 +36,17 @@ def timed(work: Callable[..., object], *arguments: object) -> float:
     return time.perf_counter() - begin
 
 
+def begin_of(work: Callable[..., object], *arguments: object) -> float:
+    """Returns the wall clock, which all lab hosts share."""
+    begin = time.time()
+    work(*arguments)
+    return begin
+
+
+def stamped_service(name: str) -> str:
+    return f"[Service]\nExecStart={STAMPED} {name}\n"
+
+
 def write_unit(directory: str, name: str, text: str) -> str:
     Path(directory).mkdir(parents=True, exist_ok=True)
     Path(directory, name).write_text(text)
@@ -45,8 +57,8 @@ class Systemd:
     DIRECTORY = "/run/systemd/system"
 
     def one(self, name: str) -> float:
-        write_unit(self.DIRECTORY, f"alone-{name}.service", SERVICE.format(seconds=FOREVER_S))
-        return timed(run, "systemctl", "start", f"alone-{name}.service")
+        write_unit(self.DIRECTORY, f"alone-{name}.service", stamped_service(name))
+        return begin_of(run, "systemctl", "start", f"alone-{name}.service")
 
     def jobs(self, name: str, count: int, at_once: int) -> float:
         """Instances of one template: the cheapest way, because systemd searches its unit directories only once."""
@@ -73,7 +85,7 @@ class Fleet:
     DIRECTORY = "/root/units"
 
     def one(self, name: str) -> float:
-        return timed(run, "fleetctl", "start", write_unit(self.DIRECTORY, f"{name}.service", SERVICE.format(seconds=FOREVER_S)))
+        return begin_of(run, "fleetctl", "start", write_unit(self.DIRECTORY, f"{name}.service", stamped_service(name)))
 
     def jobs(self, name: str, count: int) -> float:
         return timed(run, "fleetctl", "run", "--wait", "--quiet", f"--times={count}", "/bin/true")
@@ -119,7 +131,7 @@ class Nomad:
         self.wait(f"job/{name}/summary", lambda summary: summary["Summary"]["group"][state] == count)
 
     def one(self, name: str) -> float:
-        return timed(self.run_until, name, "service", 1, ["/bin/sleep", str(FOREVER_S)], "Running")
+        return begin_of(self.run_until, name, "service", 1, [STAMPED, name], "Running")
 
     def jobs(self, name: str, count: int) -> float:
         return timed(self.run_until, name, "batch", count, ["/bin/true"], "Complete")

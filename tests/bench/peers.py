@@ -16,7 +16,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from lab_systems import Cluster, Fleet, Host, Lab, LabError, Nomad, System
+from lab_systems import Cluster, Fleet, Host, Lab, LabError, Nomad, System, wait_until
+from peer_client import STAMPED
 
 ROWS = ("one", "jobs", "rollout", "idle", "kill")
 STARTS = 15
@@ -78,14 +79,19 @@ class Bench:
         self.rounds: int = options.rounds
         for host in hosts:
             self.systemd.install_client(host)
+            host.write(STAMPED, "#!/bin/sh\ndate +%s.%N >/run/started-$1\nexec sleep infinity\n", 0o755)
 
     def start_one(self, system: System, number: int) -> float:
+        """The process itself records the end, because each system reports a start at another moment."""
+        name = f"{system.name}{number}"
         wait_quiet(self.hosts)
-        return float(system.work("one", f"one{number}"))
+        begin = float(system.work("one", name))
+        paths = [host.root / f"run/started-{name}" for host in self.hosts]
+        return float(wait_until(lambda: "".join(path.read_text() for path in paths if path.exists()), 60, "the process")) - begin
 
     def one(self) -> None:
         systems = [self.systemd, *self.clusters]
-        report("start one new unit", alternate(for_each(systems, self.start_one), STARTS))
+        report("start one new unit, until its process exists", alternate(for_each(systems, self.start_one), STARTS))
         for system in systems:
             system.work("clear")
 
