@@ -123,6 +123,6 @@ fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a units/libunits.a base/libb
 
 # Checks the health of a service from within its sandbox. Static, because the sandbox may have no libraries.
 libexec_PROGRAMS += fleetd/fleet-health
-fleetd_fleet_health_SOURCES = fleetd/agent/health/checker.c
+fleetd_fleet_health_SOURCES = fleetd/agent/health/checker.c fleetd/agent/health/start_checks.c fleetd/agent/health/start_checks.h
 fleetd_fleet_health_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a
 fleetd_fleet_health_LDFLAGS = $(AM_LDFLAGS) $(STATIC_LDFLAGS)

@@ -325,12 +325,13 @@ def test_the_reason_has_the_last_health_check_or_podmans_error(cluster: Cluster)
 
 @lab_test(tier="long")
 def test_the_reason_skips_a_health_check_that_the_stop_has_interrupted(cluster: Cluster) -> None:
-    """The second check lasts until the stop. The container outlives it by a second, so Podman has time to log it."""
+    """The second check lasts until the stop. The container outlives it by a second, so Podman has time to log it.
+    It never listens on its port, so only Podman checks it."""
     check = "HealthCmd=mkdir /tmp/seen 2>&- && echo no database || until test -e /tmp/stop; do sleep 0.1; done; false"
     program = """Exec=sh -c 'trap "touch /tmp/stop; sleep 1; exit" TERM; while sleep 0.1; do :; done'"""
     said = refusal(cluster, "apply", write(cluster, "cut.container", f"Image={plain_image(cluster)}", program, check,
                                            "HealthInterval=3s", "HealthStartPeriod=1h", "Notify=healthy",
-                                           "[Service]", "TimeoutStartSec=10"))
+                                           "[Service]", "TimeoutStartSec=10", xfleet=("Announce=8080",)))
     assert "its last health check ended with status 1: no database" in said, said
     ctl(cluster, "destroy", "cut.service")
 

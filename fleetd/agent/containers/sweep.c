@@ -12,6 +12,8 @@
 
 #define BUSY_MS  1000u
 #define RETRY_MS (10u * 60 * 1000)
+/* A removal would slow the last copy of a move, after which a mirror needs the network again. */
+#define NETWORK_DELAY_MS 10000u
 
 static const struct podman_options host_options;
 
@@ -41,7 +43,9 @@ void sweep_collect(struct agent *agent, const struct strlist *used)
         if (owned_is_used(thing, used)) {
             thing->due_ms = 0;
         } else if (thing->due_ms == 0) {
-            thing->due_ms = uv_now(agent->loop) + (is_image(thing) ? SWEEP_IMAGE_DELAY_MS : 1);
+            thing->due_ms = uv_now(agent->loop) + (is_image(thing)     ? SWEEP_IMAGE_DELAY_MS
+                                                   : is_network(thing) ? NETWORK_DELAY_MS
+                                                                       : 1);
             agent_wake_prepare(agent);
         }
     }

@@ -30,6 +30,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/health/probe.h"
+#include "fleetd/agent/health/start_checks.h"
 #include "fleetd/agent/health/status.h"
 #include "fleetd/agent/ports/listener.h"
 
@@ -352,6 +353,10 @@ int main(int argc, char **argv)
 
     if (argc == 2 && streq(argv[1], "--stop"))
         return stop_checker();
+    if (argc == 4 && streq(argv[1], START_CHECKS_LAUNCH))
+        return start_checks_launch(argv[0], argv[2], argv[3]);
+    if (argc == 4 && streq(argv[1], START_CHECKS_FOLLOW))
+        return start_checks_follow(argv[2], argv[3]);
     if (parse_arguments(&c, argc, argv, &err) < 0) {
         say(ERROR "Cannot run the health check: %s", err.text);
         return EXIT_FAILURE;

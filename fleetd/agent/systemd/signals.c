@@ -206,7 +206,8 @@ static void excuse_container_stop(struct agent *agent, struct local_unit *unit, 
         (unit->exit.status != 128 + SIGKILL && unit->exit.status != 128 + SIGTERM) ||
         !container_is_unit(unit->written))
         return;
-    unit->exit.needs_cleanup |= unit->dropin.stop_ms > 0; /* The keeper may have killed "podman rm" since. */
+    /* The keeper may have killed "podman rm" since. systemd may announce the failure twice. */
+    unit->exit.needs_cleanup |= unit->dropin.stop_ms > 0 && unit->state.active != ACTIVE_STATE_INACTIVE;
     systemd_reset_failed(agent, unit->name);
     c->state = ACTIVE_STATE_INACTIVE;
     c->active = "inactive";
