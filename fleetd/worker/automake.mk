@@ -17,6 +17,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/move/condition.c fleetd/worker/move/condition.h \
 	fleetd/worker/move/dependents.c fleetd/worker/move/dependents.h \
 	fleetd/worker/move/freeze.c fleetd/worker/move/freeze.h \
+	fleetd/worker/move/hints.c fleetd/worker/move/hints.h \
 	fleetd/worker/move/import.c fleetd/worker/move/import.h \
 	fleetd/worker/move/inventory.c fleetd/worker/move/inventory.h \
 	fleetd/worker/move/jail.c fleetd/worker/move/jail.h \
@@ -25,9 +26,12 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/move/listing.c fleetd/worker/move/listing.h \
 	fleetd/worker/move/local_copy.c fleetd/worker/move/local_copy.h \
 	fleetd/worker/move/needs.c fleetd/worker/move/needs.h \
+	fleetd/worker/move/path_list.c fleetd/worker/move/path_list.h \
 	fleetd/worker/move/privileges.c fleetd/worker/move/privileges.h \
 	fleetd/worker/move/programs.c fleetd/worker/move/programs.h \
 	fleetd/worker/move/query.c fleetd/worker/move/query.h \
+	fleetd/worker/move/roster.c fleetd/worker/move/roster.h \
+	fleetd/worker/move/roster_copy.c fleetd/worker/move/roster_copy.h \
 	fleetd/worker/move/round.c fleetd/worker/move/round.h \
 	fleetd/worker/move/scan.c fleetd/worker/move/scan.h \
 	fleetd/worker/move/shadow.c fleetd/worker/move/shadow.h \

@@ -13,33 +13,42 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 LAB = Path(__file__).resolve().parent.parent / "lab"
 sys.path[:0] = [str(LAB), str(LAB / "harness")]
 
 from fleet import Cluster, helpers_directory  # type: ignore[import]  # noqa: E402
 from lab import Host, Lab, exit_on_signals, wait_until  # type: ignore[import]  # noqa: E402
-from test_mirrors import sent_bytes, wait_rounds  # type: ignore[import]  # noqa: E402
+from test_mirrors import complete_slot, sent_bytes, wait_rounds  # type: ignore[import]  # noqa: E402
 from test_moves import DB, ctl, postgres_script, sh, write  # type: ignore[import]  # noqa: E402
 
 DISK = "containers"  # The only directory of a lab host that units may use, and that is no overlay.
 DATA = f"/var/lib/{DISK}/db"
 TIMES = "TIMEFORMAT='%R %U %S'"
-# Records the times of each round's sender. A round waits while /run/hold exists.
+# Records the times of each round's sender and receiver. A round waits while /run/hold exists.
 WRAPPER = f"""#!/bin/bash
+{TIMES}
+test $1 = 12 && {{ {{ time $0.real "$@" 2>&3; }} 3>&2 2>>/run/rounds; exit; }}
 test $1 = 11 || exec $0.real "$@"
 while test -e /run/hold; do : >/run/held; sleep 0.1; done
 rm -f /run/held
-{TIMES}; {{ time $0.real "$@" 2>&3; }} 3>&2 2>>/run/rounds
+{{ time $0.real "$@" 2>&3; }} 3>&2 2>>/run/rounds
 """
 CHANGE_PAGES = """import os, random, sys
 for path in sys.argv[2:]:
     file = os.open(path, os.O_WRONLY)
     for _ in range(int(sys.argv[1])):
         os.pwrite(file, os.urandom(4096), random.randrange(os.fstat(file).st_size // 4096) * 4096)"""
+MAKE_UPLOADS = """import os, sys
+for number in range(int(sys.argv[2])):
+    if number % 1000 == 0:
+        os.mkdir(directory := f"{sys.argv[1]}/{number // 1000}")
+    os.mknod(f"{directory}/upload-{number:09}.jpg")"""
 
 
 def report(what: str, figure: str, is_met: bool) -> bool:
@@ -232,8 +241,86 @@ def failover(cluster: Cluster, size_mb: int) -> bool:
                   with_data <= plain + 3)
 
 
+class Round(NamedTuple):
+    pause_s: float
+    elapsed_s: float
+    processor_s: float
+    sent: int
+    memory: int
+
+
+@cache
+def launchers(host: Host) -> list[Path]:
+    return list(host.cgroup.glob("**/fleetd-move-*/cgroup.procs"))
+
+
+def memory_of_round(host: Host) -> int:
+    """The private memory of the rounds' processes, and their files in /run."""
+    total = 0
+    for procs in launchers(host):
+        for pid in procs.read_text().split():
+            with suppress(OSError, IndexError):
+                total += int(re.findall(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024
+    for path in host.root.glob("run/fleet/moves/*"):
+        with suppress(OSError):
+            total += path.stat().st_size
+    return total
+
+
+def one_round(cluster: Cluster, home: Host, mirror: Host) -> Round:
+    """Changes one file, and lets the held round run. The next one is held again."""
+    def times(host: Host) -> list[list[float]]:
+        return [[float(word) for word in line.split()] for line in host.read("/run/rounds").splitlines()]
+
+    sh(home, "head -c 5000 /dev/urandom >$0/rows", DATA)
+    before, count, memory = sent_bytes(home) + sent_bytes(mirror), len(times(home)), 0
+    sh(home, "rm /run/hold; while test -e /run/held; do sleep 0.01; done; touch /run/hold")
+    deadline = time.monotonic() + 1800
+    while len(times(home)) == count and time.monotonic() < deadline:
+        memory = max(memory, memory_of_round(home) + memory_of_round(mirror))
+        time.sleep(0.05)
+    size = sent_bytes(home) + sent_bytes(mirror) - before
+    wait_until((home.root / "run/held").exists, 600, "the next round")
+    copy = complete_slot(mirror, f"{DISK}/")
+    assert sh(mirror, "cksum <$0/rows", copy) == sh(home, "cksum <$0/rows", DATA), "the round has failed"
+    return Round(last_pause_s(cluster), times(home)[-1][0], sum(times(home)[-1][1:] + times(mirror)[-1][1:]), size, memory)
+
+
+def rounds_beside(cluster: Cluster, files: int) -> tuple[float, list[Round], float]:
+    """Returns the pause with one file, five rounds beside that many unchanged files, and the processor time of find."""
+    home = mirrored(cluster)
+    mirror = wait_rounds(cluster, 1)
+    with rounds_held(home):
+        alone_s = median(one_round(cluster, home, mirror).pause_s for _ in range(3))
+        home.run(["python3", "-c", MAKE_UPLOADS, DATA, str(files)], timeout=1800)
+        first = [one_round(cluster, home, mirror) for _ in range(4)]  # They fill both slots.
+        print(f"the first rounds of {files:,} files: "
+              + ", ".join(f"{each.elapsed_s:.0f} s in {each.memory / 1e6:.0f} MB" for each in first), flush=True)
+        pairs = [(one_round(cluster, home, mirror), times_of(home, f"find {DATA} -printf '%s %C@'")[1]) for _ in range(5)]
+    return alone_s, [each for each, _ in pairs], median(floor for _, floor in pairs)
+
+
+def uploads(cluster: Cluster, size_mb: int) -> bool:
+    alone_s, rounds, floor_s = rounds_beside(cluster, 200_000)
+    pause_s, _, spent_s, size, _ = map(median, zip(*rounds))
+    return all([report("the pause of a round, 200,000 files of which one changes",
+                       f"{pause_s * 1000:.0f} ms; with one file: {alone_s * 1000:.0f} ms", pause_s <= 2 * alone_s + 0.05),
+                report("its processor time on both hosts",
+                       f"{spent_s:.2f} s, {spent_s / floor_s:.2f} times find: {floor_s:.2f} s", spent_s <= 1.5 * floor_s),
+                report("all that both hosts send meanwhile", f"{size / 1000:.0f} KB", size <= 100_000)])
+
+
+def million(cluster: Cluster, size_mb: int) -> bool:
+    _, rounds, floor_s = rounds_beside(cluster, 1_000_000)
+    pause_s, elapsed_s, _, _, memory = map(max, zip(*rounds))
+    return report("a round, 1,000,000 files of which one changes",
+                  f"{elapsed_s:.1f} s of an interval of 30 s; find: {floor_s:.1f} s; a pause of {pause_s * 1000:.0f} ms; "
+                  f"{memory / 1e6:.0f} MB on both hosts", elapsed_s < 30 and memory < 200e6)
+
+
+OUTAGE_PARTS = ("uploads", "million")
 PARTS: dict[str, Callable[[Cluster, int], bool]] = {
-    part.__name__: part for part in (idle, pause, reflinks, pgbench, failover, many)}
+    part.__name__: part for part in (idle, pause, reflinks, pgbench, failover, many, uploads, million)}
 
 
 def run_part(name: str, build: Path, size_mb: int) -> bool:

@@ -330,7 +330,7 @@ def test_rounds_with_version_3_1(lab: Lab) -> None:
     [home], mirror = cluster.wait_active(DB), wait_rounds(cluster)
     [third] = set(cluster.hosts) - {home, mirror}
     lead_from(cluster, third)
-    sh(home, "head -c 10M /dev/urandom >/var/lib/db/large")
+    sh(home, "head -c 10M /dev/urandom >/var/lib/db/large; cd /var/lib/db; touch $(seq 2000)")
     first, pid, sent = add_row(home, mirror, "first"), home.main_pid(DB), sent_bytes(home)
     for number, (host, build) in enumerate(((home, new), (home, old), (mirror, new), (home, new))):
         switch(cluster, host, build)

@@ -13,7 +13,6 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "fleetd/worker/clean/state_tree.h"
-#include "fleetd/worker/move/inventory.h"
 #include "fleetd/worker/move/watcher.h"
 #include "protocol/move_task.h"
 #include "units/local_state/watch.h"
@@ -89,7 +88,8 @@ int condition_check_generation(const struct site *sites, size_t count, uint64_t 
 /* ---- rounds and moves ---- */
 
 /* Without a generation, it takes no inventory. */
-int condition_record(struct site *site, uint64_t generation, struct err *err)
+int condition_record(struct site *site, uint64_t generation, const struct inventory_shadow *shadow,
+                     struct err *err)
 {
     _cleanup_(inventories_done) struct inventories all = lock_site(site, generation != 0);
     _cleanup_(inventory_done) struct inventory inventory = inventory_open(&all, site->mirror_id, site);
@@ -98,7 +98,8 @@ int condition_record(struct site *site, uint64_t generation, struct err *err)
     if (r != 0)
         return r < 0 ? r : refuse(err);
     inventory.header.generation = generation;
-    if (generation != 0 && inventory_take(&inventory, err) < 0)
+    if (generation != 0 && (shadow != NULL ? inventory_take_shadow(&inventory, shadow, err)
+                                           : inventory_take(&inventory, err)) < 0)
         return -EIO;
     site->is_vouched = !inventory.header.is_doubtful;
     return 0;
@@ -106,7 +107,7 @@ int condition_record(struct site *site, uint64_t generation, struct err *err)
 
 int condition_check(struct site *site, struct err *err)
 {
-    return site->mirror_id != 0 ? condition_record(site, 0, err) : 0;
+    return site->mirror_id != 0 ? condition_record(site, 0, NULL, err) : 0;
 }
 
 void condition_reset(const struct site *site)
@@ -236,7 +237,7 @@ int condition_digest(const struct site *sites, size_t count, uint64_t *ret, stru
 
         if (data < 0 && data != -ENOENT)
             return site_blame(&sites[i], err_set(err, data, "cannot open it: %s", strerror(-data)), err);
-        if (data >= 0 && scan_add_digest(data, sites[i].name, false, &sum, err) < 0)
+        if (data >= 0 && scan_add_digest(data, NULL, sites[i].name, false, &sum, err) < 0)
             return site_blame(&sites[i], -EIO, err);
     }
     *ret = sum % TASK_NUMBER_MAX + MOVE_DIGEST_EMPTY;

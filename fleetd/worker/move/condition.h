@@ -4,7 +4,7 @@
  * So a new home is never behind the generation of an earlier one. */
 #pragma once
 
-#include "fleetd/worker/move/site.h"
+#include "fleetd/worker/move/inventory.h"
 
 #define TASK_NUMBER_MAX ((UINT64_C(1) << 52) - 1) /* Of a generation or digest in a reply. */
 
@@ -19,8 +19,9 @@ void condition_reset(const struct site *site);
 /* For a round: starts the site's watcher if units may run without it. */
 void condition_watch(const struct site *site);
 uint64_t condition_next_generation(uint64_t generation);
-/* condition_check() after the round has copied the data, with a new inventory. */
-int condition_record(struct site *site, uint64_t generation, struct err *err);
+/* condition_check() after the round has copied the data, with a new inventory. 'shadow' may be NULL. */
+int condition_record(struct site *site, uint64_t generation, const struct inventory_shadow *shadow,
+                     struct err *err);
 
 /* Runs site_install() or site_retire(), and returns its result. All mirrors accept what it leaves.
  * 'is_mirrored': the site's own mirror goes on, and gets an inventory. */

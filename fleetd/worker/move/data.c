@@ -244,10 +244,13 @@ static int make_copies(struct job *job, struct err *err)
         job->shown[i] = work < 0 ? work : begin_copy(site, work, err);
         if (job->shown[i] < 0)
             return site_blame(site, -EIO, err);
-        shadows[count++] = (struct shadow){site->name, data, job->shown[i], VIEW "/stamps", .is_new = true};
+        shadows[count++] = (struct shadow){site->name, data, .copy = job->shown[i]};
     }
-    r = count > 0 ? shadows_update(shadows, count, &job->units, job->pause_ms, &result, err) : 0;
-    (void)unlink(VIEW "/stamps");
+    r = count > 0 ? shadows_survey(shadows, count, &result.digest, err)
+                        ?: shadows_update(shadows, count, &job->units, job->pause_ms, &result, err)
+                  : 0;
+    for (size_t i = 0; i < count; i++)
+        roster_done(&shadows[i].roster);
     (void)flock(job->space_lock, count > 0 ? LOCK_SH : LOCK_UN);
     return r < 0 ? r : found;
 }

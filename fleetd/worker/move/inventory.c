@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "fleetd/worker/move/path_list.h"
 #include "units/local_state/watch.h"
 
 #define FORMAT           1u
@@ -255,4 +256,29 @@ int inventory_take(struct inventory *inventory, struct err *err)
                      inventory->now.count * sizeof(struct listed));
     r = file_replace(inventory->all->directory, inventory->id, bytes.text, bytes.size, 0600);
     return r < 0 ? fail(-r, err) : 0;
+}
+
+/* Every other inventory has another time, and so voids the backlog. One that is newer than the shadow may be
+ * of other data. */
+int inventory_take_shadow(struct inventory *inventory, const struct inventory_shadow *shadow, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist paths = {0};
+    const int64_t last_ns = inventory->header.uptime.from_ns;
+    int r;
+
+    if (inventory->all->watch != WATCH_RUNNING || inventory->now.count > 0 || inventory->file < 0 ||
+        inventory->data < 0 || last_ns >= shadow->begin_ns ||
+        shadow->begin_ns > inventory_touch(inventory->all->directory))
+        return inventory_take(inventory, err);
+    inventory->now_ns = shadow->begin_ns;
+    r = backlog_read(shadow->roster_path, INVENTORY_BACKLOG, (uint64_t)last_ns, &paths)
+            ? read_listing(inventory, &inventory->now, err)
+            : 0;
+    if (r == 0)
+        r = inventory->now.count > 0 ? listing_update(&inventory->now, shadow->copy, &paths, err)
+                                     : listing_make(&inventory->now, shadow->copy, err);
+    r = r ?: inventory_take(inventory, err);
+    if (r == 0)
+        backlog_reset(shadow->roster_path, INVENTORY_BACKLOG, (uint64_t)shadow->begin_ns);
+    return r;
 }

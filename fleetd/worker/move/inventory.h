@@ -9,6 +9,7 @@
 #include "fleetd/worker/move/site.h"
 
 #define INVENTORY_HEARTBEAT "heartbeat" /* The watcher locks it, and sets its mtime. */
+#define INVENTORY_BACKLOG   "inventory" /* A reader, as in path_list.h. */
 
 enum watch_state {
     WATCH_NONE,
@@ -47,6 +48,12 @@ struct inventory {
     int64_t now_ns; /* When 'now' was begun. */
 };
 
+struct inventory_shadow {
+    int copy;
+    const char *roster_path;
+    int64_t begin_ns; /* A file time from before its update. */
+};
+
 /* Waits for the lock. The second one takes over a directory that is locked. */
 struct inventories inventories_lock(const char *key, bool creates);
 struct inventories inventories_of(int directory);
@@ -60,6 +67,9 @@ void inventory_done(struct inventory *inventory);
 int inventory_judge(struct inventory *inventory, struct err *err);
 /* Makes the present data the inventory's. It syncs the data's file system. */
 int inventory_take(struct inventory *inventory, struct err *err);
+/* The same without a walk of the data, if a watcher runs: it lists the shadow, by its backlog if possible. */
+int inventory_take_shadow(struct inventory *inventory, const struct inventory_shadow *shadow,
+                          struct err *err);
 /* Writes only the header. That needs no space if the inventory exists. */
 int inventory_save(struct inventory *inventory, struct err *err);
 

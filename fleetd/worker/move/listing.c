@@ -56,6 +56,35 @@ static const struct listed *find(const struct listing *listing, uint64_t path)
                : NULL;
 }
 
+int listing_update(struct listing *listing, int directory, const struct strlist *paths, struct err *err)
+{
+    _cleanup_(listing_done) struct listing fresh = {0};
+    _cleanup_(freep) bool *is_outdated = xcalloc(listing->count + 1, sizeof *is_outdated);
+    size_t kept = 0;
+
+    for (size_t i = 0; i < paths->count; i++) {
+        const struct listed *old = find(listing, scan_hash(paths->items[i]));
+
+        if (old != NULL)
+            is_outdated[old - listing->items] = true;
+        if (scan_path(directory, paths->items[i], on_entry, &fresh, err) < 0)
+            return -EIO;
+    }
+    for (size_t i = 0; i < listing->count; i++)
+        if (!is_outdated[i])
+            listing->items[kept++] = listing->items[i];
+    if (fresh.count > 0)
+        qsort(fresh.items, fresh.count, sizeof *fresh.items, compare);
+    listing->count = kept + fresh.count;
+    GROW(listing->items, listing->capacity, listing->count);
+    for (size_t at = listing->count; fresh.count > 0;)
+        listing->items[--at] =
+            kept > 0 && compare(&listing->items[kept - 1], &fresh.items[fresh.count - 1]) > 0
+                ? listing->items[--kept]
+                : fresh.items[--fresh.count];
+    return 0;
+}
+
 /* Either time suffices: a program may set the mtime, and a later chown or relabeling sets the ctime. */
 static bool is_by_unit(const struct listed *old, const struct listed *new, const struct uptime *uptime)
 {

@@ -31,6 +31,8 @@ static inline int64_t listing_ns(struct timespec time)
 }
 
 int listing_make(struct listing *listing, int directory, struct err *err);
+/* Renews only the entries with these paths (path_list.h). */
+int listing_update(struct listing *listing, int directory, const struct strlist *paths, struct err *err);
 void listing_done(struct listing *listing);
 
 /* Whether an entry of 'before' was changed or removed outside of 'uptime', which is NULL if no unit has run.

@@ -30,10 +30,10 @@ struct dated_directory {
 };
 
 struct copier {
-    int source, copy;
-    uint64_t until_ms;
-    bool has_space; /* The disk can take the whole source. */
-    char *created;  /* The copy has only just got this directory, so all below it counts as changed. */
+    int copy;
+    uint64_t until_ms, size, replaced;
+    bool has_space;                /* The disk can take all entries. */
+    bool prunes;                   /* A directory loses the entries that the source lacks. */
     struct name_map first_names;   /* Of the files with several names: a path, by the inode. */
     struct dated_directory *dated; /* They get their times at the end. */
     size_t dated_count, dated_capacity;
@@ -59,18 +59,16 @@ bool local_copy_is_disk_low(int fd)
     return fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve_of(&disk, false) / 2;
 }
 
-int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err)
+static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_begun, struct err *err)
 {
     _cleanup_(freep) char *needed = size_format(size), *left = NULL, *kept = NULL;
     struct statvfs disk;
     uint64_t space, reserve;
 
-    if (scan_tree(scan, copy, err) < 0)
-        return -EIO;
     if (fstatvfs(copy, &disk) < 0)
         return err_set(err, -EIO, "cannot examine the disk: %s", strerror(errno));
-    space = (uint64_t)disk.f_bavail * disk.f_frsize + scan->disk_bytes;
-    reserve = reserve_of(&disk, scan->changed.size > 0);
+    space = (uint64_t)disk.f_bavail * disk.f_frsize + replaced;
+    reserve = reserve_of(&disk, has_begun);
     if (size <= space && reserve <= space - size)
         return 0;
     left = size_format(space);
@@ -79,16 +77,20 @@ int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct er
                    needed, left, kept);
 }
 
+int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err)
+{
+    return scan_tree(scan, copy, err)
+               ?: check_growth(copy, size, scan->disk_bytes, scan->changed.size > 0 || scan->only != NULL,
+                               err);
+}
+
 /* A copy must not take the space that the units need. A pause has no time for this, and copies little. */
 static int check_space(struct copier *c)
 {
-    _cleanup_(scan_done) struct scan source = {.salt = "", .is_brief = true}, copy = {.salt = ""};
-
     if (c->has_space || c->until_ms != UINT64_MAX)
         return 0;
     c->has_space = true;
-    return scan_tree(&source, c->source, c->err)
-               ?: local_copy_check_space(c->copy, source.disk_bytes, &copy, c->err);
+    return check_growth(c->copy, c->size, c->replaced, c->replaced > 0, c->err);
 }
 
 /* ---- the content of a file ---- */
@@ -211,13 +213,6 @@ static int set_time(const struct copier *c, const char *path, struct timespec mt
                : 0;
 }
 
-/* Takes over 'path'. */
-static void date_later(struct copier *c, char *path, const struct stat *st)
-{
-    GROW(c->dated, c->dated_capacity, c->dated_count + 1);
-    c->dated[c->dated_count++] = (struct dated_directory){path, st->st_mtim};
-}
-
 /* Sets only what differs, so that an equal entry keeps its ctime, and is not sent again. A new owner clears
  * the set-uid bit and the capabilities, so it comes first. */
 static int copy_attributes(struct copier *c, const struct scan_entry *entry)
@@ -237,7 +232,8 @@ static int copy_attributes(struct copier *c, const struct scan_entry *entry)
         return fail(c, entry->path);
     if (!S_ISDIR(st->st_mode))
         return set_time(c, entry->path, st->st_mtim);
-    date_later(c, xstrdup(entry->path), st);
+    GROW(c->dated, c->dated_capacity, c->dated_count + 1);
+    c->dated[c->dated_count++] = (struct dated_directory){xstrdup(entry->path), st->st_mtim};
     return 0;
 }
 
@@ -299,19 +295,11 @@ static int delete_vanished(const struct copier *c, const struct scan_entry *entr
     return errno != 0 ? fail(c, entry->path) : 0;
 }
 
-/* The source's directory need not have changed, and the copy's must keep its time then. */
-static int make_way(struct copier *c, const struct scan_entry *entry)
+int local_copy_delete(int copy, const char *path, struct err *err)
 {
-    struct stat above;
+    const struct copier c = {.copy = copy, .err = err};
 
-    if (fstat(entry->directory, &above) == 0)
-        date_later(c, parent_of(entry->path), &above);
-    return delete_entry(c, entry->path);
-}
-
-static bool is_in_created(const struct copier *c, const char *path)
-{
-    return c->created != NULL && str_has_prefix(path, c->created);
+    return !streq(path, ".") && has_plain_parents(&c, path) ? delete_entry(&c, path) : 0;
 }
 
 /* Leaves an entry of the right type. A file with further names is replaced, because they may be outdated. */
@@ -324,12 +312,8 @@ static int create_entry(struct copier *c, const struct scan_entry *entry)
     if (fstatat(c->copy, entry->path, &own, AT_SYMLINK_NOFOLLOW) == 0 && (own.st_mode & S_IFMT) == type &&
         (type == S_IFDIR || (type != S_IFLNK && own.st_nlink == 1 && own.st_rdev == entry->st.st_rdev)))
         return 0;
-    if (make_way(c, entry) < 0)
+    if (delete_entry(c, entry->path) < 0)
         return -EIO;
-    if (type == S_IFDIR && !is_in_created(c, entry->path)) {
-        free(c->created);
-        c->created = xasprintf("%s/", entry->path);
-    }
     if (type == S_IFLNK && readlinkat(entry->directory, entry->name, target, sizeof target - 1) < 0 &&
         errno != ENOENT && errno != EINVAL)
         return fail(c, entry->path);
@@ -361,7 +345,7 @@ static int link_entry(struct copier *c, const char *first, const struct scan_ent
     if (fstatat(c->copy, first, &a, AT_SYMLINK_NOFOLLOW) == 0 &&
         fstatat(c->copy, path, &b, AT_SYMLINK_NOFOLLOW) == 0 && a.st_ino == b.st_ino)
         return 0;
-    return make_way(c, entry) ?: linkat(c->copy, first, c->copy, path, 0) < 0 ? fail(c, path) : 0;
+    return delete_entry(c, entry->path) ?: linkat(c->copy, first, c->copy, path, 0) < 0 ? fail(c, path) : 0;
 }
 
 static int copy_entry(struct copier *c, const struct scan_entry *entry, bool is_changed)
@@ -371,65 +355,69 @@ static int copy_entry(struct copier *c, const struct scan_entry *entry, bool is_
 
     if (now_ms() >= c->until_ms)
         return -ETIME;
-    if (first == NULL && !is_changed && !is_in_created(c, entry->path))
+    if (first == NULL && !is_changed)
         return 0;
     if (!has_plain_parents(c, entry->path) || (first != NULL && !has_plain_parents(c, first)))
         return err_set(c->err, -EAGAIN, "a directory above %.200s was replaced during the copy", entry->path);
     if (first != NULL)
         return link_entry(c, first, entry);
     return create_entry(c, entry)
-               ?: (S_ISDIR(mode)   ? delete_vanished(c, entry)
+               ?: (S_ISDIR(mode) && c->prunes ? delete_vanished(c, entry)
                    : S_ISREG(mode) ? copy_content(c, entry)
                                    : 0)
                       ?: copy_attributes(c, entry);
 }
 
-static bool on_entry(const struct scan_entry *entry, bool is_changed, void *data)
+struct copier *local_copy_begin(int copy, uint64_t until_ms, uint64_t size, uint64_t replaced,
+                                struct err *err)
+{
+    struct copier *c = NEW0(struct copier);
+
+    *c = (struct copier){copy, until_ms, size, replaced, .err = err};
+    return c;
+}
+
+int local_copy_entry(struct copier *c, const struct scan_entry *entry)
+{
+    return copy_entry(c, entry, true);
+}
+
+int local_copy_end(struct copier *c, int result)
+{
+    for (size_t i = 0; i < c->dated_count; i++) {
+        if (result == 0 && has_plain_parents(c, c->dated[i].path))
+            result = set_time(c, c->dated[i].path, c->dated[i].mtime);
+        free(c->dated[i].path);
+    }
+    free(c->dated);
+    name_map_done(&c->first_names, freep);
+    free(c);
+    return result;
+}
+
+static bool on_entry_by_time(const struct scan_entry *entry, void *data)
 {
     struct copier *c = data;
+    const struct stat *st = &entry->st;
+    struct stat own = {0};
+    const bool is_changed = fstatat(c->copy, entry->path, &own, AT_SYMLINK_NOFOLLOW) < 0 ||
+                            own.st_mode != st->st_mode || own.st_size != st->st_size ||
+                            memcmp(&own.st_mtim, &st->st_mtim, sizeof own.st_mtim) != 0;
 
-    c->result = copy_entry(c, entry, is_changed);
+    c->size = scan_disk_bytes(st);
+    c->replaced = scan_disk_bytes(&own);
+    c->has_space = false;
+    c->result = c->result ?: copy_entry(c, entry, is_changed);
     return c->result == 0;
 }
 
-static bool on_entry_by_time(const struct scan_entry *entry, bool is_changed, void *data)
+void local_copy_catch_up(int source, int copy, const struct strlist *only)
 {
-    const struct copier *c = data;
-    const struct stat *st = &entry->st;
-    struct stat own;
+    struct err err = {0};
+    struct copier *c = local_copy_begin(copy, UINT64_MAX, 0, 0, &err);
 
-    is_changed = fstatat(c->copy, entry->path, &own, AT_SYMLINK_NOFOLLOW) < 0 || own.st_mode != st->st_mode ||
-                 own.st_size != st->st_size || memcmp(&own.st_mtim, &st->st_mtim, sizeof own.st_mtim) != 0;
-    return on_entry(entry, is_changed, data);
-}
-
-static int copy_tree(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err)
-{
-    struct copier c = {.source = source, .copy = copy, .until_ms = until_ms, .err = err};
-    int r;
-
-    scan->data = &c;
-    r = scan_tree(scan, source, err) ?: c.result;
-    for (size_t i = 0; i < c.dated_count; i++) {
-        if (r == 0 && has_plain_parents(&c, c.dated[i].path))
-            r = set_time(&c, c.dated[i].path, c.dated[i].mtime);
-        free(c.dated[i].path);
-    }
-    free(c.dated);
-    free(c.created);
-    name_map_done(&c.first_names, freep);
-    return r;
-}
-
-int local_copy_update(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err)
-{
-    scan->on_entry = on_entry;
-    return copy_tree(source, copy, scan, until_ms, err);
-}
-
-void local_copy_catch_up(int source, int copy)
-{
-    _cleanup_(scan_done) struct scan scan = {.salt = "", .has_top = true, .on_entry = on_entry_by_time};
-
-    (void)copy_tree(source, copy, &scan, UINT64_MAX, &(struct err){0});
+    c->prunes = only == NULL;
+    if (c->prunes)
+        (void)scan_path(source, ".", on_entry_by_time, c, &err);
+    (void)local_copy_end(c, scan_list(source, only, on_entry_by_time, c, &err) ?: c->result);
 }

@@ -6,13 +6,23 @@
 
 #include "fleetd/worker/move/scan.h"
 
-/* Copies the entries that 'scan' finds changed (scan_tree()), and deletes those that the source lacks.
- * Returns -ETIME without a text at 'until_ms'. After any error, the copy is in no defined state. */
-int local_copy_update(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err);
+struct copier;
+
+/* The entries have 'size' bytes, and replace 'replaced' bytes of the copy. */
+struct copier *local_copy_begin(int copy, uint64_t until_ms, uint64_t size, uint64_t replaced,
+                                struct err *err);
+/* Give it a directory before its entries, and all names of a file. Returns -ETIME without a text at
+ * 'until_ms'. After any error, the copy is in no defined state. */
+int local_copy_entry(struct copier *copier, const struct scan_entry *entry);
+/* Frees the copier. Returns 'result' if that is an error, and otherwise sets the times of the directories. */
+int local_copy_end(struct copier *copier, int result);
+
+/* Deletes an entry below the top with all that it contains, if it exists. */
+int local_copy_delete(int copy, const char *path, struct err *err);
 
 /* Copies only the entries whose mode, size or mtime differs, and may fail silently. So the result is only a
- * base for a transfer that compares all changed files. */
-void local_copy_catch_up(int source, int copy);
+ * base for a transfer that compares all changed files. With a list as in scan_list(), it deletes nothing. */
+void local_copy_catch_up(int source, int copy, const struct strlist *only);
 
 /* Fails with -ENOSPC unless the copy can grow to 'size' bytes, and leave a reserve. Fills 'scan' with what
  * the copy has. */

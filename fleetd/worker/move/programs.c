@@ -153,6 +153,11 @@ static pid_t start_pump(bool (*pump)(int, int, struct piece *), int local, int s
 
 /* ---- rsync ---- */
 
+static bool only_deletes(const struct rsync_run *run)
+{
+    return run->mode == RSYNC_PRUNE || run->mode == RSYNC_PRUNE_LEAN;
+}
+
 static void make_command(const struct rsync_run *run, struct strlist *argv)
 {
     static const char *const modes[RSYNC_MODE_COUNT] = {
@@ -162,10 +167,17 @@ static void make_command(const struct rsync_run *run, struct strlist *argv)
         [RSYNC_PATCH_SPARSE] = "-dRS --ignore-times --inplace",
         [RSYNC_REPLACE] = "-dRS --ignore-times",
         [RSYNC_OVERWRITE] = "-dRW --ignore-times --inplace",
+        [RSYNC_TOP] = "-d --exclude=*",
+        [RSYNC_PRUNE_LEAN] = "-r --delete --existing --ignore-existing",
+        [RSYNC_TREE_LEAN] = "-rS --delete",
     };
+    const bool is_lean = run->mode >= RSYNC_PRUNE_LEAN;
 
     /* A remote shell would pass on the sender's features. These are those of every rsync since 3.2. */
-    strlist_add_split(argv, run->list < 0 ? "rsync --server -e.LsfxCIv" : "rsync --no-inc-recursive", ' ');
+    if (run->list < 0)
+        strlist_add_split(argv, is_lean ? "rsync --server -e.iLsfxCIv" : "rsync --server -e.LsfxCIv", ' ');
+    else
+        strlist_add_split(argv, is_lean ? "rsync" : "rsync --no-inc-recursive", ' ');
     strlist_add_split(argv, "-lptgoDHAXz --numeric-ids --force --modify-window=-1", ' ');
     strlist_add_split(argv, modes[run->mode], ' ');
     strlist_add_split(argv, "--filter=-x security.selinux,--filter=-x system.*", ',');
@@ -173,7 +185,7 @@ static void make_command(const struct rsync_run *run, struct strlist *argv)
         strlist_add_split(argv, ". " JAIL_DATA, ' ');
         return;
     }
-    if (run->mode >= RSYNC_PATCH)
+    if (run->mode >= RSYNC_PATCH && run->mode <= RSYNC_OVERWRITE)
         strlist_add_split(argv, "--files-from=- --from0 --ignore-missing-args --info=progress2 --no-h", ' ');
     strlist_add(argv, "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3' sh");
     strlist_add_split(argv, "--blocking-io " JAIL_DATA " target:" JAIL_DATA, ' ');
@@ -207,7 +219,7 @@ static pid_t start_flusher(const struct rsync_run *run, int link, int rsync_outp
     if (pid != 0)
         return pid;
     directory = openat(run->directory, ".", O_RDONLY | O_CLOEXEC);
-    while (run->mode == RSYNC_PRUNE || !local_copy_is_disk_low(directory)) {
+    while (only_deletes(run) || !local_copy_is_disk_low(directory)) {
         if (poll(&(struct pollfd){.fd = rsync_output}, 1, FLUSH_MS) != 0)
             _exit(EXIT_SUCCESS);
         syncfs(directory);
@@ -253,7 +265,7 @@ int rsync_run(const struct rsync_run *run, struct err *err)
         return err_set(err, -ENOSPC, "the disk has almost no space left: free some");
     if (!is_whole)
         return err_set(err, -EPIPE, STREAM_ENDED);
-    if (status == 0 || status == RSYNC_VANISHED || (status == RSYNC_PARTIAL && run->mode == RSYNC_PRUNE))
+    if (status == 0 || status == RSYNC_VANISHED || (status == RSYNC_PARTIAL && only_deletes(run)))
         return 0;
     return err_set(err, -EIO, "%s", cause.text[0] != '\0' ? cause.text : "rsync has failed");
 }

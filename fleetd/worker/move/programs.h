@@ -22,6 +22,10 @@ enum rsync_mode {
     RSYNC_PATCH_SPARSE, /* Also makes holes, which is slower. */
     RSYNC_REPLACE,      /* Replaces them instead, so that no write goes through an outdated hard link. */
     RSYNC_OVERWRITE,    /* Sends them whole, in place. On a fast network, that is quicker than to compare. */
+    /* Version 3.1 lacks the following ones. */
+    RSYNC_TOP,        /* Copies only the attributes of the directory itself. */
+    RSYNC_PRUNE_LEAN, /* This and the next one keep only a few directories in memory. */
+    RSYNC_TREE_LEAN,
     RSYNC_MODE_COUNT,
 };
 

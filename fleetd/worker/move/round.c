@@ -4,6 +4,7 @@
 #include "fleetd/worker/move/round.h"
 
 #include <endian.h>
+#include <fcntl.h>
 #include <inttypes.h>
 
 #include "base/alloc.h"
@@ -12,12 +13,15 @@
 #include "base/times.h"
 #include "fleetd/worker/clean/state_tree.h"
 #include "fleetd/worker/move/condition.h"
+#include "fleetd/worker/move/path_list.h"
 #include "fleetd/worker/move/shadow.h"
 #include "fleetd/worker/move/slots.h"
 #include "fleetd/worker/move/transfer.h"
 #include "protocol/move_task.h"
 
-#define COMPARE_MS (24 * 3600 * UINT64_C(1000))
+#define COMPARE_MS        (24 * 3600 * UINT64_C(1000))
+#define LISTED_ROUNDS_MAX 30u /* Between two searches for damage. */
+#define SHORT_LIST_SIZE   4096u
 
 /* All numbers are big-endian. With a host of version 3.1, each message ends before its generation. */
 struct greeting {
@@ -36,10 +40,13 @@ enum {
 
 struct offer {
     uint64_t digest, flags, generation;
+    uint64_t spare_token; /* slots_spare_token() */
 };
 
+enum round_kind { ROUND_UNCHANGED, ROUND_FULL, ROUND_LISTED };
+
 struct verdict {
-    uint64_t has_changed, digest, generation;
+    uint64_t kind, digest, generation;
 };
 
 #define SIZE_OF(type, flags) ((flags)&OFFER_GENERATIONS ? sizeof(type) : offsetof(type, generation))
@@ -58,7 +65,11 @@ static uint64_t hash_names(const struct site *sites, size_t count)
 struct home {
     struct shadow *shadows; /* Of the sites that exist. */
     struct site **sites;
+    struct strlist *backlogs;
     size_t count;
+    struct offer offer;
+    bool is_large;
+    bool is_verified; /* This round has searched the shadows for damage. */
 };
 
 static void home_done(struct home *home)
@@ -66,8 +77,11 @@ static void home_done(struct home *home)
     for (size_t i = 0; i < home->count; i++) {
         closep(&home->shadows[i].data);
         closep(&home->shadows[i].copy);
-        free((char *)home->shadows[i].stamps_path);
+        free((char *)home->shadows[i].roster_path);
+        roster_done(&home->shadows[i].roster);
+        strlist_done(&home->backlogs[i]);
     }
+    free(home->backlogs);
     free(home->shadows);
     free(home->sites);
 }
@@ -86,10 +100,10 @@ static int open_data(struct home *home, struct site *sites, size_t count, struct
         if (data < 0)
             continue;
         home->sites[home->count] = &sites[i];
-        home->shadows[home->count++] = (struct shadow){
-            sites[i].name, data, -1,
-            xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".%" PRIx64, sites[i].mirror_id, scan_hash(sites[i].name)),
-            false};
+        home->shadows[home->count++] =
+            (struct shadow){sites[i].name, data, slots_open_copy(&sites[i], sites[i].mirror_id, SITE_SHADOW),
+                            .roster_path = xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".%" PRIx64,
+                                                     sites[i].mirror_id, scan_hash(sites[i].name))};
     }
     return home->count > 0 ? 0 : err_set(err, -ENODATA, "the unit has no data there yet");
 }
@@ -100,11 +114,15 @@ static int update_shadows(struct home *home, struct shadow_result *ret, struct e
     int r;
 
     for (size_t i = 0; i < home->count; i++) {
-        home->shadows[i].copy = slots_open_shadow(home->sites[i], &home->shadows[i].is_new, err);
+        bool is_new = false;
+
+        closep(&home->shadows[i].copy);
+        (void)unlink(home->shadows[i].roster_path); /* This process may end before the update has begun. */
+        home->shadows[i].copy = slots_open_shadow(home->sites[i], &is_new, err);
         if (home->shadows[i].copy < 0)
             return site_blame(home->sites[i], -EIO, err);
-        if (home->shadows[i].is_new) /* This process may end before the update has begun. */
-            (void)unlink(home->shadows[i].stamps_path);
+        if (is_new || home->offer.flags & OFFER_COMPARE)
+            roster_forget_copy(&home->shadows[i].roster);
         home->sites[i]->shadow = &home->shadows[i].copy;
     }
     r = shadows_update(home->shadows, home->count, home->sites[0]->units, MIRROR_PAUSE_MAX_MS, ret, err);
@@ -116,38 +134,104 @@ static int update_shadows(struct home *home, struct shadow_result *ret, struct e
     return r;
 }
 
-static char *shadows_digest_path(const struct site *sites)
+/* Returns whether it has found damage. It searches once in a round. */
+static bool find_damage(struct home *home)
 {
-    return xasprintf(MOVES_DIRECTORY "/%" PRIu64 "." SITE_SHADOW, sites[0].mirror_id);
+    bool is_damaged = false;
+
+    for (size_t i = 0; i < home->count && !home->is_verified; i++)
+        is_damaged = !shadow_verify(&home->shadows[i]) || is_damaged;
+    home->is_verified = true;
+    return is_damaged;
 }
 
-static bool are_shadows_intact(const struct site *sites, size_t count)
+/* Returns whether the round can be a listed one. */
+static bool read_backlogs(struct home *home)
 {
-    _cleanup_(freep) char *path = shadows_digest_path(sites);
-    const struct stamps recorded = stamps_read(path);
-    _cleanup_(freep) uint64_t *digest = recorded.items;
+    uint64_t token = home->offer.spare_token;
+    bool is_listed = home->is_large && token != 0;
 
-    return recorded.count == 1 && *digest == slots_digest(sites, count, SITE_SHADOW);
+    for (size_t i = 0; i < home->count; i++)
+        token -= slots_site_key(home->sites[i]);
+    for (size_t i = 0; i < home->count && is_listed; i++)
+        is_listed = backlog_read(home->shadows[i].roster_path, slots_name(home->offer.flags & OFFER_SPARE),
+                                 token, &home->backlogs[i]);
+    for (size_t i = 0; i < home->count; i++)
+        home->sites[i]->backlog = is_listed ? &home->backlogs[i] : NULL;
+    return is_listed;
+}
+
+/* After many changes, the next round updates the other slot in any case. So a later change finds little work.
+ */
+static void extend_backlogs(const struct home *home, struct shadow_result *result)
+{
+    const char *const readers[] = {slots_name(0), slots_name(1), INVENTORY_BACKLOG};
+
+    for (size_t i = 0; i < home->count; i++) {
+        _cleanup_(strbuf_done) struct strbuf paths = {0};
+        const bool is_listed = home->is_large && shadow_list_changes(&home->shadows[i], &paths);
+
+        for (size_t k = 0; k < ARRAY_SIZE(readers); k++)
+            backlog_add(home->shadows[i].roster_path, readers[k], is_listed ? &paths : NULL);
+        if (home->is_large && (!is_listed || paths.size > SHORT_LIST_SIZE))
+            result->digest = 0;
+    }
+}
+
+/* A full round would send the damage of a shadow. A roster is saved only when the backlogs have its changes.
+ */
+static int prepare_shadows(struct home *home, struct shadow_result *ret, struct err *err)
+{
+    if (!read_backlogs(home))
+        (void)find_damage(home);
+    do {
+        if (update_shadows(home, ret, err) < 0)
+            return -EIO;
+        extend_backlogs(home, ret);
+    } while (!read_backlogs(home) && find_damage(home));
+    for (size_t i = 0; i < home->count; i++) {
+        roster_save(&home->shadows[i].roster, home->shadows[i].roster_path);
+        roster_done(&home->shadows[i].roster);
+    }
+    return 0;
 }
 
 /* The first check spares the shadows. The second one counts, because a restore may begin at any time. */
 static int copy_data(struct home *home, struct site *sites, size_t count, uint64_t generation,
                      struct shadow_result *ret, struct err *err)
 {
-    _cleanup_(freep) char *path = shadows_digest_path(sites);
+    _cleanup_(closep) int moves = open(MOVES_DIRECTORY, O_RDONLY | O_CLOEXEC);
+    const int64_t begin_ns = inventory_touch(moves);
 
     for (size_t i = 0; i < count; i++)
         if (condition_check(&sites[i], err) < 0)
             return site_blame(&sites[i], -ESTALE, err);
-    if (update_shadows(home, ret, err) < 0)
+    if (prepare_shadows(home, ret, err) < 0)
         return -EIO;
-    stamps_write(path, &(struct stamps){&(uint64_t){slots_digest(sites, count, SITE_SHADOW)}, .count = 1});
     for (size_t i = 0; i < home->count; i++) {
+        const struct inventory_shadow shadow = {home->shadows[i].copy, home->shadows[i].roster_path,
+                                                begin_ns};
+
         condition_watch(home->sites[i]); /* The end of another mirror may have ended the watcher meanwhile. */
-        if (condition_record(home->sites[i], generation, err) < 0)
+        if (condition_record(home->sites[i], generation, home->is_large ? &shadow : NULL, err) < 0)
             return site_blame(home->sites[i], -ESTALE, err);
     }
     return 0;
+}
+
+/* If the mirror fails to commit the slot, it gives it another salt. */
+static int send_shadows(const struct home *home, struct site *sites, size_t count, struct err *err)
+{
+    const char *slot = slots_name(home->offer.flags & OFFER_SPARE);
+    char salt[SCAN_SALT_SIZE];
+    int r;
+
+    for (size_t i = 0; i < count; i++)
+        sites[i].is_lean = home->is_large && home->offer.flags & OFFER_GENERATIONS;
+    r = transfer_send_shadows(sites, count, slot, salt, err);
+    for (size_t i = 0; i < home->count && home->is_large && r >= 0; i++)
+        backlog_reset(home->shadows[i].roster_path, slot, scan_hash(salt));
+    return r;
 }
 
 /* Returns the offer in the host's byte order. */
@@ -159,60 +243,64 @@ static int greet(const struct site *sites, size_t count, struct offer *ret, stru
 
     r = r ?: transfer_get(&offer, offsetof(struct offer, generation), err);
     if (r >= 0 && be64toh(offer.flags) & OFFER_GENERATIONS)
-        r = transfer_get(&offer.generation, sizeof offer.generation, err);
-    *ret = (struct offer){be64toh(offer.digest), be64toh(offer.flags), be64toh(offer.generation)};
+        r = transfer_get(&offer.generation, sizeof offer.generation, err)
+                ?: transfer_get(&offer.spare_token, sizeof offer.spare_token, err);
+    *ret = (struct offer){be64toh(offer.digest), be64toh(offer.flags), be64toh(offer.generation),
+                          be64toh(offer.spare_token)};
     return r;
 }
 
 int round_send(struct site *sites, size_t count, struct err *err)
 {
-    _cleanup_(home_done) struct home home = {xcalloc(count, sizeof *home.shadows),
-                                             xcalloc(count, sizeof(struct site *)), 0};
+    _cleanup_(home_done) struct home home = {.shadows = xcalloc(count, sizeof *home.shadows),
+                                             .sites = xcalloc(count, sizeof(struct site *)),
+                                             .backlogs = xcalloc(count, sizeof *home.backlogs)};
+    const struct offer *offer = &home.offer;
     struct shadow_result result = {0};
-    struct offer offer;
+    enum round_kind kind;
     uint64_t generation = 0;
     bool has_changed;
     int r;
 
     transfer_publish(&(struct transfer_progress){0});
-    r = greet(sites, count, &offer, err) ?: open_data(&home, sites, count, err);
-    for (size_t i = 0; i < count && r >= 0 && offer.flags & OFFER_FIRST; i++)
+    r = greet(sites, count, &home.offer, err) ?: open_data(&home, sites, count, err);
+    for (size_t i = 0; i < count && r >= 0 && offer->flags & OFFER_FIRST; i++)
         condition_reset(&sites[i]);
-    r = r ?: condition_check_generation(sites, count, offer.generation, &generation, err);
-    if (r >= 0 && offer.digest != 0)
-        r = shadows_digest(home.shadows, home.count, &result.digest, err);
+    r = r ?: condition_check_generation(sites, count, offer->generation, &generation, err);
+    r = r ?: shadows_survey(home.shadows, home.count, &result.digest, err);
     if (r < 0)
         return r;
-    for (size_t i = 0; i < home.count; i++)
+    for (size_t i = 0; i < home.count; i++) {
         condition_watch(home.sites[i]);
-    has_changed = offer.digest == 0 || offer.digest != result.digest || generation == 0;
-    if (offer.flags & OFFER_COMPARE ||
-        ((has_changed || offer.flags & OFFER_VERIFY) && !are_shadows_intact(sites, count))) {
-        for (size_t i = 0; i < home.count; i++)
-            (void)unlink(home.shadows[i].stamps_path);
-        has_changed = true;
+        home.is_large = home.is_large || home.shadows[i].roster.count >= SHADOW_LARGE_COUNT;
     }
+    has_changed = (offer->flags & OFFER_VERIFY && find_damage(&home)) || offer->flags & OFFER_COMPARE ||
+                  offer->digest == 0 || offer->digest != result.digest || generation == 0;
     generation = condition_next_generation(generation);
     if (has_changed && copy_data(&home, sites, count, generation, &result, err) < 0)
         return -EIO;
-    r = transfer_put(&(struct verdict){htobe64(has_changed), htobe64(result.digest), htobe64(generation)},
-                     SIZE_OF(struct verdict, offer.flags), err);
+    kind = !has_changed ? ROUND_UNCHANGED : home.sites[0]->backlog != NULL ? ROUND_LISTED : ROUND_FULL;
+    r = transfer_put(&(struct verdict){htobe64(kind), htobe64(result.digest), htobe64(generation)},
+                     SIZE_OF(struct verdict, offer->flags), err);
     if (r >= 0 && has_changed)
-        r = transfer_send_shadows(sites, count, slots_name(offer.flags & OFFER_SPARE), err);
+        r = send_shadows(&home, sites, count, err);
     transfer_publish(&(struct transfer_progress){.pause_ms = result.pause_ms});
     return r;
 }
 
 /* ---- the mirror ---- */
 
-/* The sender's stamps hold only if it was the last one to write, and has ended that round. */
+/* The sender's stamps and backlogs hold only if it was the last one to write, and has ended that round. */
+static bool is_last_sender(const struct slots_note *note, const struct greeting *greeting)
+{
+    return note->sender[0] != '\0' && memcmp(note->sender, greeting->boot_id, SCAN_SALT_SIZE) == 0;
+}
+
 static int open_spare(struct slots *slots, const struct greeting *greeting, struct err *err)
 {
     struct slots_note *note = &slots->note;
-    const bool stamps_hold =
-        note->sender[0] != '\0' && memcmp(note->sender, greeting->boot_id, SCAN_SALT_SIZE) == 0;
 
-    for (size_t i = 0; i < ARRAY_SIZE(note->salts) && !stamps_hold; i++)
+    for (size_t i = 0; i < ARRAY_SIZE(note->salts) && !is_last_sender(note, greeting); i++)
         if (file_read_head("/proc/sys/kernel/random/uuid", note->salts[i], SCAN_SALT_SIZE) < 0)
             return err_set(err, -EIO, "cannot read a random number");
     memset(note->sender, 0, sizeof note->sender);
@@ -232,7 +320,7 @@ static int prepare_offer(struct slots *slots, const struct site *sites, size_t c
         note->digest = 0;
         note->sender[0] = '\0';
     }
-    return now_ms() < note->verify_ms ? flags : slots_verify(slots, sites, count, err) ?: flags | OFFER_VERIFY;
+    return now_ms() < note->verify_ms && note->listed_count < LISTED_ROUNDS_MAX ? flags : slots_verify(slots, sites, count, err) ?: flags | OFFER_VERIFY;
 }
 
 /* Returns the flags that the offer would have for a home of this version. */
@@ -242,6 +330,8 @@ static int negotiate(struct slots *slots, const struct site *sites, size_t count
     int r = transfer_get(greeting, sizeof *greeting, err) ?: prepare_offer(slots, sites, count, err);
     const int flags = r;
     const uint64_t sent = greeting->has_generations ? (uint64_t)flags : slots->spare;
+    const uint64_t token =
+        is_last_sender(&slots->note, greeting) ? slots_spare_token(slots, sites, count) : 0;
 
     if (r < 0)
         return r;
@@ -249,10 +339,14 @@ static int negotiate(struct slots *slots, const struct site *sites, size_t count
         return err_set(err, -ESTALE, "its directories or volumes have changed during the round");
     if (greeting->has_generations && slots->generation == 0)
         slots->note.digest = 0;
-    r = transfer_put(&(struct offer){htobe64(slots->note.digest), htobe64(sent), htobe64(slots->generation)},
+    r = transfer_put(&(struct offer){htobe64(slots->note.digest), htobe64(sent), htobe64(slots->generation),
+                                     htobe64(token)},
                      SIZE_OF(struct offer, sent), err);
     r = r ?: transfer_get(verdict, SIZE_OF(struct verdict, sent), err);
-    if (r >= 0 && verdict->has_changed != 0 && !(flags & OFFER_VERIFY))
+    verdict->kind = be64toh(verdict->kind);
+    slots->is_listed = verdict->kind == ROUND_LISTED && token != 0;
+    slots->note.listed_count += slots->is_listed;
+    if (r >= 0 && verdict->kind != ROUND_UNCHANGED && !slots->is_listed && !(flags & OFFER_VERIFY))
         r = slots_verify(slots, sites, count, err);
     return r ?: flags;
 }
@@ -267,24 +361,25 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *er
         slots_open(&slots, sites, count, err) ?: negotiate(&slots, sites, count, &greeting, &verdict, err);
     int r = flags;
 
-    if (r >= 0 && verdict.has_changed == 0 && slots.note.digest == 0)
+    if (r >= 0 && verdict.kind == ROUND_UNCHANGED && slots.note.digest == 0)
         return err_set(err, -EPROTO, "the other machine has sent an invalid order");
-    if (r >= 0 && verdict.has_changed != 0)
+    if (r >= 0 && verdict.kind != ROUND_UNCHANGED)
         r = open_spare(&slots, &greeting, err)
                 ?: transfer_receive_slot(sites, count, slots_name(slots.spare), slots.note.salts[slots.spare],
-                                         err);
+                                         slots.is_listed ? &slots.digests[slots.spare] : NULL, err);
     if (r < 0)
         return r;
     slots.note.moment_ms = moment_ms;
     slots.note.tag = tag;
     if (slots.note.compare_ms == 0 || flags & OFFER_COMPARE)
         slots.note.compare_ms = moment_ms + COMPARE_MS;
-    if (verdict.has_changed != 0)
+    if (verdict.kind != ROUND_UNCHANGED)
         slots.generation = be64toh(verdict.generation) & TASK_NUMBER_MAX;
     transfer_publish(&(struct transfer_progress){
         .generation = slots.generation,
-        .empty = slots_find_empty(sites, count, verdict.has_changed != 0 ? slots.spare : !slots.spare)});
-    if (verdict.has_changed == 0)
+        .empty =
+            slots_find_empty(sites, count, verdict.kind != ROUND_UNCHANGED ? slots.spare : !slots.spare)});
+    if (verdict.kind == ROUND_UNCHANGED)
         return slots_write_note(&slots, err);
     /* The next round repairs the other slot. */
     slots.note.digest = slots.is_damaged || flags & OFFER_COMPARE ? 0 : be64toh(verdict.digest);

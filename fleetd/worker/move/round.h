@@ -4,9 +4,14 @@
  *      home                                mirror
  *      its boot id, its sites   -------->  notes the time, which is the moment of the copy
  *                               <--------  the digest of its complete copy, the spare slot, its generation
- *      scans. Unless the digest is the same, it checks the data (condition.h), and updates the shadows
- * (shadow.h) new digest and generation--------> the shadows (transfer.h) -------->  commits the slot
- * (slots.h) */
+ *      walks the data
+ *
+ * Unless the digest is the same, the home checks the data (condition.h), and updates the shadows (shadow.h):
+ *
+ *      digest and generation    -------->
+ *      the shadows (transfer.h) -------->  commits the slot (slots.h)
+ *
+ * A listed round sends only the spare slot's backlog (path_list.h). A full round compares the whole trees. */
 #pragma once
 
 #include "fleetd/worker/move/site.h"

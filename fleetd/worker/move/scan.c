@@ -51,6 +51,23 @@ int scan_read_boot_id(char ret[static SCAN_SALT_SIZE], struct err *err)
                : 0;
 }
 
+void stamps_add(struct stamps *stamps, uint64_t stamp)
+{
+    GROW(stamps->items, stamps->capacity, stamps->count + 1);
+    stamps->items[stamps->count++] = stamp;
+}
+
+void stamps_sort(struct stamps *stamps)
+{
+    if (stamps->count > 0)
+        qsort(stamps->items, stamps->count, sizeof(uint64_t), compare);
+}
+
+bool stamps_have(const struct stamps *stamps, uint64_t stamp)
+{
+    return stamps->count > 0 && bsearch(&stamp, stamps->items, stamps->count, sizeof stamp, compare) != NULL;
+}
+
 struct stamps stamps_read(const char *path)
 {
     char *bytes = NULL;
@@ -71,26 +88,33 @@ void stamps_write(const char *path, const struct stamps *stamps)
                        0600);
 }
 
-/* Returns whether the entry has changed. */
-static bool add_entry(struct scan *scan, const char *path, const struct stat *st)
+bool scan_is_recent(const struct stat *st, time_t synced_at)
 {
+    return st->st_ctim.tv_sec + RECENT_SECONDS > synced_at;
+}
+
+uint64_t scan_disk_bytes(const struct stat *st)
+{
+    const uint64_t bytes = (uint64_t)st->st_blocks * S_BLKSIZE;
+
+    return !S_ISDIR(st->st_mode) && st->st_nlink > 1 ? bytes / st->st_nlink : bytes;
+}
+
+static bool on_entry(const struct scan_entry *entry, void *data)
+{
+    struct scan *scan = data;
+    const char *path = entry->path;
+    const struct stat *st = &entry->st;
     const uint64_t stamp = stamp_of(scan->salt, path, st), disk_bytes = (uint64_t)st->st_blocks * S_BLKSIZE;
     const bool is_linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1;
 
     scan->digest += stamp;
-    scan->disk_bytes += disk_bytes / (is_linked ? st->st_nlink : 1);
-    if (scan->is_brief)
-        return true;
+    scan->disk_bytes += scan_disk_bytes(st);
     scan->has_links = scan->has_links || is_linked;
-    if (st->st_ctim.tv_sec + RECENT_SECONDS <= (scan->synced_at ?: time(NULL))) {
-        GROW(scan->stamps.items, scan->stamps.capacity, scan->stamps.count + 1);
-        scan->stamps.items[scan->stamps.count++] = stamp;
-    } else {
-        scan->has_recent = true;
-    }
-    if (scan->copied.count > 0 &&
-        bsearch(&stamp, scan->copied.items, scan->copied.count, sizeof stamp, compare) != NULL)
-        return false;
+    if (!scan_is_recent(st, time(NULL)))
+        stamps_add(&scan->stamps, stamp);
+    if (stamps_have(&scan->copied, stamp))
+        return true;
     strbuf_add_bytes(&scan->changed, path, strlen(path) + 1);
     if (S_ISREG(st->st_mode)) {
         scan->changed_bytes += st->st_size;
@@ -107,6 +131,13 @@ static int fail_unless_gone(const char *path, struct err *err)
                : err_set(err, -EIO, "cannot read %.200s: %s", path, strerror(errno));
 }
 
+static int check_length(const char *path, size_t size, struct err *err)
+{
+    return size < PATH_MAX - NAME_MAX - 1
+               ? 0
+               : err_set(err, -ENAMETOOLONG, "the path %.100s... is too long for rsync", path);
+}
+
 /* 'path' has 'size' bytes, and room for PATH_MAX. Returns 1 if the visitor has ended the walk. */
 static int walk(int parent, const char *name, char *path, size_t size, scan_visitor *visit, void *data,
                 struct err *err)
@@ -118,8 +149,8 @@ static int walk(int parent, const char *name, char *path, size_t size, scan_visi
         const size_t child_size = (size_t)(stpcpy(stpcpy(path + size, "/"), found->d_name) - path);
         int r = 0;
 
-        if (child_size >= PATH_MAX - NAME_MAX - 1)
-            return err_set(err, -ENAMETOOLONG, "the path %.100s... is too long for rsync", path);
+        if (check_length(path, child_size, err) < 0)
+            return -ENAMETOOLONG;
         if (fstatat(entry.directory, entry.name, &entry.st, AT_SYMLINK_NOFOLLOW) < 0)
             r = fail_unless_gone(path, err);
         else if (!visit(&entry, data))
@@ -133,32 +164,56 @@ static int walk(int parent, const char *name, char *path, size_t size, scan_visi
     return fail_unless_gone(path, err);
 }
 
-int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err)
+int scan_walk_below(const struct scan_entry *top, scan_visitor *visit, void *data, struct err *err)
 {
-    char path[PATH_MAX] = ".";
+    char path[PATH_MAX];
+    const size_t size = (size_t)(stpcpy(path, top->path) - path);
 
-    return walk(directory, ".", path, 1, visit, data, err) < 0 ? -EIO : 0;
+    return walk(top->directory, top->name, path, size, visit, data, err) < 0 ? -EIO : 0;
 }
 
-static bool on_entry(const struct scan_entry *entry, void *data)
+int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err)
 {
-    struct scan *scan = data;
-    const bool is_changed = add_entry(scan, entry->path, &entry->st);
+    return scan_walk_below(&(struct scan_entry){directory, ".", .path = "."}, visit, data, err);
+}
 
-    return scan->on_entry == NULL || scan->on_entry(entry, is_changed, scan->data);
+int scan_path(int directory, const char *path, scan_visitor *visit, void *data, struct err *err)
+{
+    _cleanup_(freep) char *parts = xstrdup(path);
+    _cleanup_(closep) int parent = -1;
+    char *rest = parts + (streq(path, ".") ? 0 : strlen("./"));
+    struct scan_entry entry = {directory, strsep(&rest, "/"), .path = path};
+
+    for (; rest != NULL; entry.name = strsep(&rest, "/")) {
+        entry.directory = openat(entry.directory, entry.name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        if (entry.directory < 0)
+            return fail_unless_gone(path, err);
+        closep(&parent);
+        parent = entry.directory;
+    }
+    if (fstatat(entry.directory, entry.name, &entry.st, AT_SYMLINK_NOFOLLOW) < 0)
+        return fail_unless_gone(path, err);
+    if (check_length(path, strlen(path), err) < 0)
+        return -EIO;
+    (void)visit(&entry, data);
+    return 0;
+}
+
+int scan_list(int directory, const struct strlist *only, scan_visitor *visit, void *data, struct err *err)
+{
+    if (only == NULL)
+        return scan_walk(directory, visit, data, err);
+    for (size_t i = 0; i < only->count; i++)
+        if (!streq(only->items[i], ".") && scan_path(directory, only->items[i], visit, data, err) < 0)
+            return -EIO;
+    return 0;
 }
 
 int scan_tree(struct scan *scan, int directory, struct err *err)
 {
-    struct scan_entry top = {.directory = directory, .name = ".", .path = "."};
-    int r = 0;
+    const int r = scan_list(directory, scan->only, on_entry, scan, err);
 
-    if (scan->has_top && fstat(directory, &top.st) < 0)
-        return err_set(err, -EIO, "cannot read the directory: %s", strerror(errno));
-    if (!scan->has_top || on_entry(&top, scan))
-        r = scan_walk(directory, on_entry, scan, err);
-    if (scan->stamps.count > 0)
-        qsort(scan->stamps.items, scan->stamps.count, sizeof(uint64_t), compare);
+    stamps_sort(&scan->stamps);
     return r;
 }
 
@@ -177,28 +232,35 @@ struct lasting_digest {
 
 /* A boot may renumber the devices, and the directories of an overlay. Without attributes, a copy has the same
  * digest. */
-static bool on_digested(const struct scan_entry *entry, void *data)
+uint64_t scan_entry_digest(const char *salt, const struct scan_entry *entry, bool has_attributes)
 {
-    struct lasting_digest *digest = data;
     const struct stat *st = &entry->st;
     struct stat facts = {.st_size = S_ISDIR(st->st_mode) ? 0 : st->st_size};
 
-    if (digest->has_attributes) {
+    if (has_attributes) {
         facts.st_ino = S_ISDIR(st->st_mode) ? 0 : st->st_ino;
         facts.st_ctim = st->st_ctim;
     } else if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode)) {
         facts.st_ctim = st->st_mtim;
     } else if (!S_ISDIR(st->st_mode)) {
-        return true;
+        return 0;
     }
-    digest->sum += stamp_of(digest->salt, entry->path, &facts);
+    return stamp_of(salt, entry->path, &facts) << has_attributes;
+}
+
+static bool on_digested(const struct scan_entry *entry, void *data)
+{
+    struct lasting_digest *digest = data;
+
+    digest->sum += scan_entry_digest(digest->salt, entry, digest->has_attributes);
     return true;
 }
 
-int scan_add_digest(int directory, const char *salt, bool has_attributes, uint64_t *sum, struct err *err)
+int scan_add_digest(int directory, const struct strlist *only, const char *salt, bool has_attributes,
+                    uint64_t *sum, struct err *err)
 {
     struct lasting_digest digest = {salt, has_attributes, *sum};
-    const int r = scan_walk(directory, on_digested, &digest, err);
+    const int r = scan_list(directory, only, on_digested, &digest, err);
 
     *sum = digest.sum;
     return r;

@@ -12,12 +12,15 @@
 #include "base/str.h"
 
 #define SCAN_SALT_SIZE 37u /* A boot id, and a NUL. */
-#define SCAN_NEVER     ((time_t)1)
 
 struct stamps {
-    uint64_t *items; /* Sorted. */
+    uint64_t *items;
     size_t count, capacity;
 };
+
+void stamps_add(struct stamps *stamps, uint64_t stamp);
+void stamps_sort(struct stamps *stamps);
+bool stamps_have(const struct stamps *stamps, uint64_t stamp); /* After stamps_sort(). */
 
 /* Without a file, there are none. A failed write leaves the older ones, which are still true. */
 struct stamps stamps_read(const char *path);
@@ -31,14 +34,9 @@ struct scan_entry {
 };
 
 struct scan {
-    const char *salt;     /* Input: stamps with another salt match nothing. */
-    struct stamps copied; /* Input: the 'stamps' of the last pass. */
-    time_t synced_at;     /* Input: when scan_arm() began; 0: it follows; SCAN_NEVER: it has failed. */
-    bool has_top;         /* Input: the directory itself is an entry, too, with the path ".". */
-    bool is_brief;        /* Input: only 'digest' and 'disk_bytes' are needed. */
-    /* Input, optional: is called for each entry, and returns whether the scan goes on. */
-    bool (*on_entry)(const struct scan_entry *entry, bool is_changed, void *data);
-    void *data;
+    const char *salt;           /* Input: stamps with another salt match nothing. */
+    struct stamps copied;       /* Input: the 'stamps' of the last pass. */
+    const struct strlist *only; /* Input: as in scan_list(). */
 
     struct stamps stamps;  /* Without those of very recent changes, which may still be in progress. */
     uint64_t digest;       /* Of all entries. */
@@ -46,21 +44,34 @@ struct scan {
     uint64_t changed_bytes, disk_bytes;
     uint64_t changed_data_bytes; /* 'changed_bytes' without the holes. */
     bool has_holes;              /* A changed file is sparse. */
-    bool has_recent;             /* Some entry is not in 'stamps'. */
     bool has_links;              /* Some file has several names. */
 };
 
 /* Returns whether the walk goes on. */
 typedef bool scan_visitor(const struct scan_entry *entry, void *data);
 
-/* Both follow no link. Entries may vanish meanwhile. */
+/* These follow no link. Entries may vanish meanwhile. */
 int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err);
+int scan_walk_below(const struct scan_entry *top, scan_visitor *visit, void *data, struct err *err);
+/* Visits one entry, if it exists. The path may be ".". */
+int scan_path(int directory, const char *path, scan_visitor *visit, void *data, struct err *err);
+/* Visits the entries below the directory that are in 'only' (path_list.h), or all if that is NULL. With a
+ * list, the visitor cannot end the walk. */
+int scan_list(int directory, const struct strlist *only, scan_visitor *visit, void *data, struct err *err);
 int scan_tree(struct scan *scan, int directory, struct err *err);
 void scan_done(struct scan *scan);
 
+/* Whether a change of the entry may have been in progress at that time, or may get the same ctime. */
+bool scan_is_recent(const struct stat *st, time_t synced_at);
+/* The names of a file share its bytes. */
+uint64_t scan_disk_bytes(const struct stat *st);
+
 /* Adds a digest of the entries below the directory to *sum. It outlasts a boot, and covers their paths, sizes
- * and mtimes. 'has_attributes': also their ctimes, and so their owners, modes and labels. */
-int scan_add_digest(int directory, const char *salt, bool has_attributes, uint64_t *sum, struct err *err);
+ * and mtimes. 'has_attributes': also their ctimes, and so their owners, modes and labels; that digest is
+ * even. */
+int scan_add_digest(int directory, const struct strlist *only, const char *salt, bool has_attributes,
+                    uint64_t *sum, struct err *err);
+uint64_t scan_entry_digest(const char *salt, const struct scan_entry *entry, bool has_attributes);
 
 /* *ret is the path of an entry that has changed after this time, or NULL. The caller owns it. A rename of the
  * directory itself is no change. */

@@ -29,13 +29,15 @@ struct site {
     const char *name; /* As in struct state_rules. */
     uint64_t move_id;
     bool is_required;
-    bool refuses_setuid;         /* Its data must not have privileged files (privileges.h). */
-    bool home_lacks_data;        /* Of an old copy: the present home has no data of this name. */
-    const struct strlist *units; /* Those that move. */
-    uint64_t mirror_id;          /* MoveTask.mirror_id */
-    const int *shadow;           /* A round sends this directory; NULL: the site has none. */
-    bool is_vouched;             /* The home knows that only its units have removed files (condition.h). */
-    bool is_complete;            /* The receiver has all of it. */
+    bool refuses_setuid;           /* Its data must not have privileged files (privileges.h). */
+    bool home_lacks_data;          /* Of an old copy: the present home has no data of this name. */
+    const struct strlist *units;   /* Those that move. */
+    uint64_t mirror_id;            /* MoveTask.mirror_id */
+    const int *shadow;             /* A round sends this directory; NULL: the site has none. */
+    const struct strlist *backlog; /* A round sends only these paths (path_list.h); NULL: it compares all. */
+    bool is_lean;                  /* A round may save memory by rsync's lean modes (programs.h). */
+    bool is_vouched;               /* The home knows that only its units have removed files (condition.h). */
+    bool is_complete;              /* The receiver has all of it. */
 
     bool is_private;   /* It is the directory of DynamicUser=. */
     bool has_volume;   /* Podman knows the volume. */

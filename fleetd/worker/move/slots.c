@@ -28,7 +28,7 @@
 
 struct record {
     unsigned slot;
-    uint64_t sites; /* The sum of site_key() for the sites that the slot has. */
+    uint64_t sites; /* The sum of slots_site_key() for the sites that the slot has. */
     uint64_t wall_ms, generation, digests[2];
 };
 
@@ -107,12 +107,12 @@ static void note_read(struct slots *slots)
 
 /* ---- the slots of a site ---- */
 
-static uint64_t site_key(const struct site *site)
+uint64_t slots_site_key(const struct site *site)
 {
     return scan_hash(site->name) + site->is_private;
 }
 
-static int open_slot(const struct site *site, uint64_t id, const char *name)
+int slots_open_copy(const struct site *site, uint64_t id, const char *name)
 {
     _cleanup_(closep) int work = site_find_work(site, id);
 
@@ -124,9 +124,9 @@ static uint64_t sum_sites(const struct site *sites, size_t count, uint64_t id, u
     uint64_t sum = 0;
 
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(closep) int fd = open_slot(&sites[i], id, slots_name(slot));
+        _cleanup_(closep) int fd = slots_open_copy(&sites[i], id, slots_name(slot));
 
-        sum += fd >= 0 ? site_key(&sites[i]) : 0;
+        sum += fd >= 0 ? slots_site_key(&sites[i]) : 0;
     }
     return sum;
 }
@@ -192,16 +192,16 @@ uint64_t slots_find_empty(const struct site *sites, size_t count, unsigned slot)
 
 /* ---- damage ---- */
 
-/* An entry that cannot be read ends the walk, and so changes the digest. */
-uint64_t slots_digest(const struct site *sites, size_t count, const char *name)
+/* An entry that cannot be read ends the walk, and so changes the digest. It is never 0. */
+static uint64_t slots_digest(const struct site *sites, size_t count, const char *name)
 {
     uint64_t sum = 0;
 
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(closep) int fd = open_slot(&sites[i], sites[i].mirror_id, name);
+        _cleanup_(closep) int fd = slots_open_copy(&sites[i], sites[i].mirror_id, name);
 
         if (fd >= 0)
-            (void)scan_add_digest(fd, sites[i].name, true, &sum, NULL);
+            (void)scan_add_digest(fd, NULL, sites[i].name, true, &sum, NULL);
     }
     return sum | 1;
 }
@@ -220,6 +220,7 @@ int slots_verify(struct slots *slots, const struct site *sites, size_t count, st
         slots->note.sender[0] = '\0';
         slots->is_damaged = slots->is_damaged || (slots->has_copy && slot != slots->spare);
     }
+    slots->note.listed_count = 0;
     slots->note.verify_ms = now_ms() + (uint64_t)(clock() - begin) * VERIFY_SHARE / (CLOCKS_PER_SEC / 1000);
     if (!slots->is_damaged)
         return 0;
@@ -232,7 +233,14 @@ int slots_verify(struct slots *slots, const struct site *sites, size_t count, st
 
 /* ---- rounds ---- */
 
-void slots_seed(const struct site *site, int work, const char *name)
+uint64_t slots_spare_token(const struct slots *slots, const struct site *sites, size_t count)
+{
+    return slots->digests[slots->spare] == 0 ? 0
+                                             : scan_hash(slots->note.salts[slots->spare]) +
+                                                   sum_sites(sites, count, slots->id, slots->spare);
+}
+
+void slots_seed(const struct site *site, int work, const char *name, const struct strlist *only)
 {
     _cleanup_(closep) int mirror = site_find_work(site, site->mirror_id), complete = -1, copy = -1;
     struct record record;
@@ -243,7 +251,7 @@ void slots_seed(const struct site *site, int work, const char *name)
     complete = site_open_at(mirror, slots_name(record.slot));
     copy = site_open_at(work, name);
     site_label_copy(site, copy);
-    local_copy_catch_up(complete, copy);
+    local_copy_catch_up(complete, copy, only);
 }
 
 int slots_check_copy(const struct site *site, int copy, struct err *err)
@@ -273,7 +281,8 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
             return site_blame(&sites[i], -EIO, err);
     }
     record.sites = sum_sites(sites, count, slots->id, slots->spare);
-    record.digests[slots->spare] = slots_digest(sites, count, slots_name(slots->spare));
+    record.digests[slots->spare] = slots->is_listed ? slots->digests[slots->spare]
+                                                    : slots_digest(sites, count, slots_name(slots->spare));
     record.digests[!slots->spare] = slots->digests[!slots->spare];
     if (record_write(slots->id, &record, err) < 0)
         return -EIO;
@@ -327,8 +336,8 @@ bool slots_have_old_data(const struct site *sites, size_t count)
     bool has_any = false;
 
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(closep) int old = open_slot(&sites[i], sites[i].mirror_id, SITE_OLD),
-                              empty = open_slot(&sites[i], sites[i].mirror_id, SITE_OLD_EMPTY);
+        _cleanup_(closep) int old = slots_open_copy(&sites[i], sites[i].mirror_id, SITE_OLD),
+                              empty = slots_open_copy(&sites[i], sites[i].mirror_id, SITE_OLD_EMPTY);
 
         if (old < 0 && empty < 0 && sites[i].is_required)
             return false;

@@ -21,8 +21,9 @@ struct slots_note {
     char salts[2][SCAN_SALT_SIZE];
     char sender[SCAN_SALT_SIZE]; /* The boot id of the last one; "": its round has not ended. */
     /* A note of version 3.1 ends here. */
-    uint64_t verify_ms;  /* When a round without a change next looks for changes of the copies. */
-    uint64_t compare_ms; /* When a round next compares all contents. */
+    uint64_t verify_ms;    /* When a round without a change next looks for changes of the copies. */
+    uint64_t listed_count; /* The listed rounds since the last such look. */
+    uint64_t compare_ms;   /* When a round next compares all contents. */
 };
 
 struct slots {
@@ -31,8 +32,9 @@ struct slots {
     bool has_copy;       /* The other slot is complete. */
     uint64_t wall_ms;    /* The copy is not older than this. Only for people. */
     uint64_t generation; /* Of the copy (condition.h); 0: it has none. */
-    uint64_t digests[2]; /* slots_digest() of each slot; 0: unknown. */
+    uint64_t digests[2]; /* Of the entries in each slot; 0: unknown. */
     bool is_damaged;     /* slots_verify() has found the complete slot changed. */
+    bool is_listed; /* This round changes only listed paths, and keeps the spare slot's digest up to date. */
     struct slots_note note;
 };
 
@@ -42,8 +44,13 @@ const char *slots_name(unsigned slot);
 int slots_write_note(const struct slots *slots, struct err *err);
 uint64_t slots_generation(uint64_t id);
 
-/* Of the sites' slots or shadows with this name. It is never 0, and reads no file. */
-uint64_t slots_digest(const struct site *sites, size_t count, const char *name);
+/* Identifies the spare slot as its last sender has left it: scan_hash() of its salt, plus the key of each
+ * site in it. 0: that is unknown. */
+uint64_t slots_spare_token(const struct slots *slots, const struct site *sites, size_t count);
+uint64_t slots_site_key(const struct site *site);
+/* Opens a slot or a shadow, as site_open_at() does. */
+int slots_open_copy(const struct site *site, uint64_t id, const char *name);
+
 /* If a slot has changed since its round, the next round compares all contents. A damaged copy has no moment.
  */
 int slots_verify(struct slots *slots, const struct site *sites, size_t count, struct err *err);
@@ -56,8 +63,9 @@ int slots_check_copy(const struct site *site, int copy, struct err *err);
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err);
 
 /* Creates or updates the directory 'name' in 'work' for a copy that is about to be received, from the site's
- * complete slot, so that no data is sent twice. It stays empty or incomplete if that fails. */
-void slots_seed(const struct site *site, int work, const char *name);
+ * complete slot, so that no data is sent twice. It stays empty or incomplete if that fails. 'only' is as in
+ * scan_list(). */
+void slots_seed(const struct site *site, int work, const char *name, const struct strlist *only);
 
 /* The next three end the host's role as a mirror. A failover makes the complete slot its own complete copy,
  * or the old copy of the failover that 'mirror_id' names. Returns 1 if it has found a mirror's files. */

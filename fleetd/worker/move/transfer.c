@@ -17,6 +17,7 @@
 #include "base/times.h"
 #include "fleetd/worker/move/condition.h"
 #include "fleetd/worker/move/local_copy.h"
+#include "fleetd/worker/move/path_list.h"
 #include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/scan.h"
@@ -29,6 +30,7 @@
 #define COMPARE_RATE    400000u   /* Bytes per ms, assumed after a short pass. */
 #define COMPARE_MARGIN  4u        /* Each change slows a comparison, and a database makes many at its stop. */
 #define RENAME_SIZE_MIN (4 << 20) /* A smaller file is not worth a round trip. */
+#define BATCH_SIZE      (1u << 20) /* Of the paths for one rsync, which needs ten times as much memory. */
 
 enum order_kind {
     ORDER_END,
@@ -40,6 +42,9 @@ enum order_kind {
     ORDER_RENAME, /* The value is a likeness(), and a path of PATH_MAX bytes follows. See rename_like(). */
     /* The value is the site's 'is_vouched'. The generation of the mirror's copy comes before the answer. */
     ORDER_VOUCH,
+    /* Only in a listed round. The value is the size of a list (path_list.h), which follows. */
+    ORDER_LIST, /* The following orders change only these paths. */
+    ORDER_DELETE,
 };
 
 /* The reply to ORDER_OPEN that asks for ORDER_VOUCH. Version 3.1 ignores it. */
@@ -80,13 +85,16 @@ struct sender {
     uint64_t generation; /* Big-endian, from ORDER_VOUCH. */
     int data, list;
     char path[PATH_MAX]; /* For ORDER_RENAME. */
+    const char *paths;   /* For ORDER_LIST and ORDER_DELETE. */
     const char *slot;    /* NULL: this is a move. */
     char stamps_path[80];
     char overwrite_path[96];   /* This file beside the stamps tells later passes to use RSYNC_OVERWRITE. */
     uint64_t whole_rate;       /* In bytes per ms, of the pass that has sent everything; 0: unknown. */
     char salt[SCAN_SALT_SIZE]; /* The target's boot id, because it may have lost writes in an earlier boot. */
     struct transfer_progress progress;
-    uint64_t rsync_bytes; /* What rsync will have counted at the end of the pass. */
+    uint64_t rsync_bytes;                  /* What rsync will have counted at the end of the pass. */
+    uint64_t counted_bytes, earlier_bytes; /* What it has counted until now, and before its present run. */
+    bool is_lean; /* One rsync must see all names of a file, so this is only for a tree without hard links. */
 };
 
 typedef int sender_pass(struct sender *s, struct err *err);
@@ -95,8 +103,10 @@ typedef int sender_pass(struct sender *s, struct err *err);
 static void on_progress(uint64_t bytes, void *data)
 {
     struct sender *s = data;
-    const double share = bytes < s->rsync_bytes ? (double)bytes / (double)s->rsync_bytes : 1;
+    double share;
 
+    s->counted_bytes = s->earlier_bytes + bytes;
+    share = s->counted_bytes < s->rsync_bytes ? (double)s->counted_bytes / (double)s->rsync_bytes : 1;
     s->progress.done_bytes = (uint64_t)(share * (double)s->progress.total_bytes);
     transfer_publish(&s->progress);
 }
@@ -109,6 +119,8 @@ static int order(struct sender *s, enum order_kind kind, uint64_t value, struct 
 
     if (r >= 0 && kind == ORDER_RENAME)
         r = transfer_put(s->path, sizeof s->path, err);
+    if (r >= 0 && (kind == ORDER_LIST || kind == ORDER_DELETE))
+        r = transfer_put(s->paths, value, err);
     if (r >= 0 && kind == ORDER_RSYNC)
         r = rsync_run(&(struct rsync_run){(enum rsync_mode)value, s->data, STREAM, s->list, on_progress, s},
                       err);
@@ -122,12 +134,15 @@ static int order(struct sender *s, enum order_kind kind, uint64_t value, struct 
 /* Without stamps, all files count as changed. */
 static int find_changes(struct sender *s, struct scan *scan, struct err *err)
 {
-    scan->copied = stamps_read(s->stamps_path);
+    if (scan->only == NULL)
+        scan->copied = stamps_read(s->stamps_path);
     if (scan_tree(scan, s->data, err) < 0)
         return -EIO;
     s->progress.pass++;
     s->progress.total_bytes = scan->changed_data_bytes;
     s->rsync_bytes = scan->changed_bytes;
+    s->earlier_bytes = 0;
+    s->is_lean = s->site->is_lean && !scan->has_links;
     on_progress(0, s);
     return 0;
 }
@@ -152,11 +167,36 @@ static int follow_renames(struct sender *s, const struct strbuf *changed, struct
 
 static int send_files(struct sender *s, const struct strbuf *paths, enum rsync_mode mode, struct err *err)
 {
-    if (ftruncate(s->list, 0) < 0 ||
-        pwrite(s->list, paths->text ?: "", paths->size, 0) != (ssize_t)paths->size ||
-        lseek(s->list, 0, SEEK_SET) < 0)
-        return err_set(err, -EIO, "cannot list its files: %s", strerror(errno));
-    return paths->size > 0 ? order(s, ORDER_RSYNC, mode, err) : 0;
+    int r = 0;
+
+    for (size_t at = 0, size; at < paths->size && r >= 0; at += size) {
+        size = paths->size - at;
+        if (s->is_lean && size > BATCH_SIZE)
+            size = BATCH_SIZE + strlen(paths->text + at + BATCH_SIZE) + 1;
+        if (ftruncate(s->list, 0) < 0 || pwrite(s->list, paths->text + at, size, 0) != (ssize_t)size ||
+            lseek(s->list, 0, SEEK_SET) < 0)
+            return err_set(err, -EIO, "cannot list its files: %s", strerror(errno));
+        r = order(s, ORDER_RSYNC, mode, err);
+        s->earlier_bytes = s->counted_bytes;
+    }
+    return r;
+}
+
+/* Sends the backlog without 'except', whose paths are in the same order. */
+static int send_list(struct sender *s, enum order_kind kind, const struct strbuf *except, struct err *err)
+{
+    _cleanup_(strbuf_done) struct strbuf paths = {0};
+
+    for (size_t i = 0, at = 0; i < s->site->backlog->count; i++) {
+        const char *path = s->site->backlog->items[i];
+
+        if (at < except->size && streq(except->text + at, path))
+            at += strlen(path) + 1;
+        else
+            strbuf_add_bytes(&paths, path, strlen(path) + 1);
+    }
+    s->paths = paths.text;
+    return order(s, kind, paths.size, err);
 }
 
 /* Also learns whether it is quicker to compare files or to send them. */
@@ -169,7 +209,8 @@ static int send_changes(struct sender *s, const struct scan *scan, struct err *e
     int copy_kind, r = follow_renames(s, &scan->changed, &alike, &others, err);
 
     if (r >= 0)
-        r = order(s, ORDER_RSYNC, RSYNC_PRUNE, err);
+        r = scan->only != NULL ? send_list(s, ORDER_DELETE, &scan->changed, err)
+                               : order(s, ORDER_RSYNC, s->is_lean ? RSYNC_PRUNE_LEAN : RSYNC_PRUNE, err);
     r = copy_kind = r < 0 ? r : order(s, ORDER_MEASURE, scan->disk_bytes, err);
     mode = copy_kind == COPY_HAS_LINKS ? RSYNC_REPLACE : scan->has_holes ? RSYNC_PATCH_SPARSE : RSYNC_PATCH;
     begin_ms = now_ms();
@@ -243,12 +284,27 @@ static int send_shadow(struct sender *s, struct err *err)
     if (r >= 0)
         r = send_changes(s, &scan, err);
     if (r >= 0)
-        r = order(s, ORDER_RSYNC, RSYNC_TREE, err);
+        r = order(s, ORDER_RSYNC, s->is_lean ? RSYNC_TREE_LEAN : RSYNC_TREE, err);
     if (r >= 0)
         r = order(s, ORDER_COMPLETE, 0, err);
     if (r >= 0)
         stamps_write(s->stamps_path, &scan.stamps);
     return r;
+}
+
+/* The stamps of the slot stay true. rsync sends the top directory with any entry below it. */
+static int send_backlog(struct sender *s, struct err *err)
+{
+    _cleanup_(scan_done) struct scan scan = {.salt = s->salt, .only = s->site->backlog};
+    int r = find_changes(s, &scan, err);
+
+    if (r >= 0)
+        r = send_list(s, ORDER_LIST, &(struct strbuf){0}, err);
+    if (r >= 0)
+        r = send_changes(s, &scan, err);
+    if (r >= 0 && scan.changed.size == 0 && scan.only->count > 0)
+        r = order(s, ORDER_RSYNC, RSYNC_TOP, err);
+    return r < 0 ? r : order(s, ORDER_COMPLETE, 0, err);
 }
 
 static int send_site(struct sender *s, struct site *site, size_t index, sender_pass *send, struct err *err)
@@ -273,15 +329,18 @@ static int send_site(struct sender *s, struct site *site, size_t index, sender_p
         r = order(s, ORDER_VOUCH, site->is_vouched, err);
     if (r >= 0 && s->slot == NULL && site->mirror_id != 0)
         r = condition_check_generation(s->sites, s->count, be64toh(s->generation), NULL, err);
-    return r < 0 ? r : send(s, err);
+    return r < 0 ? r : site->backlog != NULL ? send_backlog(s, err) : send(s, err);
 }
 
-static int send_sites(struct site *sites, size_t count, const char *slot, sender_pass *send, struct err *err)
+static int send_sites(struct site *sites, size_t count, const char *slot, sender_pass *send, char *ret_salt,
+                      struct err *err)
 {
     _cleanup_(closep) int list = memfd_create("changed", MFD_CLOEXEC);
     struct sender s = {.sites = sites, .count = count, .list = list, .slot = slot};
     int r = list < 0 ? -errno : transfer_get(s.salt, SALT_LENGTH, err);
 
+    if (ret_salt != NULL)
+        memcpy(ret_salt, s.salt, sizeof s.salt);
     for (size_t i = 0; i < count && r >= 0; i++) {
         r = send_site(&s, &sites[i], i, send, err);
         if (r < 0)
@@ -294,12 +353,13 @@ int transfer_send(struct site *sites, size_t count, bool is_last, struct err *er
 {
     if (is_last)
         site_note_last_pass(&sites[0]);
-    return send_sites(sites, count, NULL, is_last ? send_last_pass : send_passes, err);
+    return send_sites(sites, count, NULL, is_last ? send_last_pass : send_passes, NULL, err);
 }
 
-int transfer_send_shadows(struct site *sites, size_t count, const char *slot, struct err *err)
+int transfer_send_shadows(struct site *sites, size_t count, const char *slot,
+                          char ret_salt[static SCAN_SALT_SIZE], struct err *err)
 {
-    return send_sites(sites, count, slot, send_shadow, err);
+    return send_sites(sites, count, slot, send_shadow, ret_salt, err);
 }
 
 /* ---- the receiver ---- */
@@ -309,6 +369,8 @@ struct receiver {
     size_t count;
     const char *slot; /* NULL: this is a move. */
     int work, copy;
+    uint64_t *digest; /* NULL: this is no listed round. It lacks the listed paths until they are complete. */
+    struct strlist listed;
 };
 
 static void receiver_done(struct receiver *r)
@@ -316,6 +378,12 @@ static void receiver_done(struct receiver *r)
     closep(&r->work);
     closep(&r->copy);
     r->work = r->copy = -1;
+    strlist_done(&r->listed);
+}
+
+static const struct strlist *listed_paths(const struct receiver *r)
+{
+    return r->digest != NULL ? &r->listed : NULL;
 }
 
 static int disk_error(struct err *err)
@@ -358,8 +426,9 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
         return r->work;
     if (renameat(r->work, SITE_COMPLETE, r->work, name) < 0 && errno != ENOENT)
         return disk_error(err);
-    if (site->mirror_id != 0 && (r->slot != NULL || faccessat(r->work, name, F_OK, 0) < 0))
-        slots_seed(site, r->work, name);
+    if (site->mirror_id != 0 && r->digest == NULL &&
+        (r->slot != NULL || faccessat(r->work, name, F_OK, 0) < 0))
+        slots_seed(site, r->work, name, NULL);
     if (mkdirat(r->work, name, 0700) < 0 && errno != EEXIST)
         return disk_error(err);
     r->copy = site_open_at(r->work, name);
@@ -377,9 +446,41 @@ static int take_vouch(const struct receiver *r, bool is_vouched, struct err *err
     return transfer_put(&generation, sizeof generation, err);
 }
 
+static int read_list(uint64_t size, struct strlist *ret, struct err *err)
+{
+    _cleanup_(freep) char *bytes = size <= PATH_LIST_SIZE_MAX ? xmalloc(size + 1) : NULL;
+
+    if (bytes == NULL)
+        return refuse_order(err);
+    return transfer_get(bytes, size, err) ?: path_list_parse(bytes, size, ret) ? 0 : refuse_order(err);
+}
+
+static int take_list(struct receiver *r, uint64_t size, struct err *err)
+{
+    uint64_t sum = 0;
+    const int result = read_list(size, &r->listed, err)
+                           ?: scan_add_digest(r->copy, &r->listed, r->site->name, true, &sum, err);
+
+    if (result < 0)
+        return result;
+    *r->digest -= sum;
+    slots_seed(r->site, r->work, r->slot, &r->listed);
+    return 0;
+}
+
+static int delete_listed(const struct receiver *r, uint64_t size, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist paths = {0};
+    int result = read_list(size, &paths, err);
+
+    for (size_t i = 0; i < paths.count && result == 0; i++)
+        result = local_copy_delete(r->copy, paths.items[i], err);
+    return result;
+}
+
 static int measure(const struct receiver *r, uint64_t size, struct err *err)
 {
-    _cleanup_(scan_done) struct scan scan = {.salt = ""};
+    _cleanup_(scan_done) struct scan scan = {.salt = "", .only = listed_paths(r)};
 
     return local_copy_check_space(r->copy, size, &scan, err)
                ?: scan.changed.size == 0 ? COPY_EMPTY
@@ -387,9 +488,17 @@ static int measure(const struct receiver *r, uint64_t size, struct err *err)
                                          : COPY_PLAIN;
 }
 
+/* A listed round would not restore any other file. */
+static bool may_rename(const struct receiver *r, const char *target, const char *name)
+{
+    _cleanup_(freep) char *path = xasprintf("%.*s/%s", (int)(strrchr(target, '/') - target), target, name);
+
+    return r->digest == NULL || strlist_sorted_has(&r->listed, path);
+}
+
 /* Returns whether the path has a file of this likeness. If the path does not exist, such a file of the same
- * directory gets it. Follows no link, and never leaves 'parent'. */
-static bool rename_like(int parent, char *path, uint64_t wanted)
+ * directory gets it. Follows no link, and never leaves 'parent'. 'path' is the rest of 'target'. */
+static bool rename_like(const struct receiver *r, const char *target, int parent, char *path, uint64_t wanted)
 {
     const char *part = strsep(&path, "/");
     _cleanup_(closedirp) DIR *dir = streq(part, "..") ? NULL : directory_open_at(parent, part, O_NOFOLLOW);
@@ -398,11 +507,12 @@ static bool rename_like(int parent, char *path, uint64_t wanted)
     if (dir == NULL || path == NULL)
         return false;
     if (strchr(path, '/') != NULL)
-        return rename_like(dirfd(dir), path, wanted);
+        return rename_like(r, target, dirfd(dir), path, wanted);
     if (fstatat(dirfd(dir), path, &st, AT_SYMLINK_NOFOLLOW) == 0)
         return likeness(&st) == wanted;
     DIRECTORY_FOREACH (entry, dir)
-        if (fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
+        if (may_rename(r, target, entry->d_name) &&
+            fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
             likeness(&st) == wanted)
             return renameat(dirfd(dir), entry->d_name, dirfd(dir), path) == 0;
     return false;
@@ -416,6 +526,8 @@ static int complete(struct receiver *r, struct err *err)
         (r->slot == NULL && renameat(r->work, SITE_PARTIAL, r->work, SITE_COMPLETE) < 0) ||
         fsync(r->work) < 0)
         return disk_error(err);
+    if (r->digest != NULL && scan_add_digest(r->copy, &r->listed, r->site->name, true, r->digest, err) < 0)
+        return -EIO;
     r->site->is_complete = true;
     receiver_done(r);
     return 0;
@@ -424,7 +536,7 @@ static int complete(struct receiver *r, struct err *err)
 /* Returns the answer. */
 static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *err)
 {
-    char path[PATH_MAX + 1] = "";
+    char path[PATH_MAX + 1] = "", rest[sizeof path];
 
     if (kind == ORDER_END)
         return leave_copy(r, err);
@@ -438,17 +550,22 @@ static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *e
         return rsync_run(&(struct rsync_run){(enum rsync_mode)value, r->copy, STREAM, .list = -1}, err)
                    ?: (syncfs(r->copy) < 0 ? disk_error(err) : 0);
     if (r->copy >= 0 && kind == ORDER_RENAME)
-        return transfer_get(path, PATH_MAX, err) ?: rename_like(r->copy, path, value);
+        return transfer_get(path, PATH_MAX, err)
+                   ?: rename_like(r, path, r->copy, memcpy(rest, path, sizeof path), value);
+    if (r->copy >= 0 && kind == ORDER_LIST && r->digest != NULL)
+        return take_list(r, value, err);
+    if (r->copy >= 0 && kind == ORDER_DELETE && r->digest != NULL)
+        return delete_listed(r, value, err);
     if (r->copy >= 0 && kind == ORDER_COMPLETE)
         return complete(r, err);
     return refuse_order(err);
 }
 
 int transfer_receive_slot(struct site *sites, size_t count, const char *slot, const char *salt,
-                          struct err *err)
+                          uint64_t *digest, struct err *err)
 {
     _cleanup_(receiver_done) struct receiver receiver = {
-        .sites = sites, .count = count, .slot = slot, .work = -1, .copy = -1};
+        .sites = sites, .count = count, .slot = slot, .work = -1, .copy = -1, .digest = digest};
     struct order next = {0};
     int r = transfer_put(salt, SALT_LENGTH, err);
 
@@ -468,5 +585,5 @@ int transfer_receive(struct site *sites, size_t count, struct err *err)
 {
     char boot_id[SCAN_SALT_SIZE];
 
-    return scan_read_boot_id(boot_id, err) ?: transfer_receive_slot(sites, count, NULL, boot_id, err);
+    return scan_read_boot_id(boot_id, err) ?: transfer_receive_slot(sites, count, NULL, boot_id, NULL, err);
 }

@@ -5,6 +5,7 @@
 
 #include <stddef.h>
 
+#include "fleetd/worker/move/scan.h"
 #include "fleetd/worker/move/site.h"
 
 /* The sender keeps this at the beginning of its standard output. */
@@ -21,10 +22,12 @@ int transfer_send(struct site *sites, size_t count, bool is_last, struct err *er
 int transfer_receive(struct site *sites, size_t count, struct err *err);
 
 /* The same for a round of a mirror: the sites' shadows go into the directories 'slot'. 'salt' is for the
- * sender's stamps of that slot. */
-int transfer_send_shadows(struct site *sites, size_t count, const char *slot, struct err *err);
+ * sender's stamps of that slot. 'digest' is NULL unless the sender has backlogs; it follows the slot's
+ * changes. */
+int transfer_send_shadows(struct site *sites, size_t count, const char *slot,
+                          char ret_salt[static SCAN_SALT_SIZE], struct err *err);
 int transfer_receive_slot(struct site *sites, size_t count, const char *slot, const char *salt,
-                          struct err *err);
+                          uint64_t *digest, struct err *err);
 
 /* Write to the stream, and read from it. */
 int transfer_put(const void *bytes, size_t size, struct err *err);

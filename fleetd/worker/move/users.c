@@ -22,6 +22,7 @@
 #define PAUSE_US      250000
 #define ANCESTORS_MAX 64u
 #define HEAD_SIZE     4096u
+#define PIDS_SIZE_MAX (1u << 20)
 
 /* An inode that a process holds. */
 struct hold {
@@ -227,6 +228,46 @@ static int add_processes(struct look *look, struct err *err)
             add_lines(look, pid, "mountinfo", take_mount);
     }
     return 0;
+}
+
+/* A process whose first thread has ended shows neither its files nor its program. */
+static bool add_group(struct look *look, const char *group)
+{
+    _cleanup_(closedirp) DIR *dir = opendir(group);
+    _cleanup_(strlist_done) struct strlist pids = {0};
+    _cleanup_(freep) char *text = NULL;
+    bool is_whole = true;
+
+    if (dir == NULL || file_read_at(dirfd(dir), "cgroup.procs", 0, PIDS_SIZE_MAX, &text, NULL) < 0)
+        return false;
+    strlist_add_split(&pids, text, '\n');
+    for (size_t i = 0; i < pids.count && is_whole; i++) {
+        const unsigned pid = (unsigned)strtoul(pids.items[i], NULL, 10);
+        _cleanup_(freep) char *program = xasprintf("/proc/%u/exe", pid);
+
+        add_descriptors(look, pid);
+        add_lines(look, pid, "maps", take_mapping);
+        is_whole = readlink(program, (char[1]){0}, 1) > 0;
+    }
+    DIRECTORY_FOREACH (entry, dir) {
+        _cleanup_(freep) char *child =
+            entry->d_type == DT_DIR ? xasprintf("%s/%s", group, entry->d_name) : NULL;
+
+        is_whole = is_whole && (child == NULL || add_group(look, child));
+    }
+    return is_whole;
+}
+
+bool users_list_held(const struct strlist *groups, void (*on_inode)(uint64_t inode, void *data), void *data)
+{
+    _cleanup_(look_done) struct look look = {.search = &(struct users_search){.is_mounted = true}};
+    bool is_whole = groups != NULL || add_processes(&look, NULL) == 0;
+
+    for (size_t i = 0; groups != NULL && i < groups->count; i++)
+        is_whole = is_whole && add_group(&look, groups->items[i]);
+    for (size_t i = 0; i < look.count; i++)
+        on_inode(look.holds[i].inode, data);
+    return is_whole;
 }
 
 /* ---- the tree ---- */

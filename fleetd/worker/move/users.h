@@ -25,3 +25,7 @@ struct users_search {
 
 /* Fails with -EBUSY, and names a process and its unit, if the tree stays in use for a moment. */
 int users_check(int directory, const struct users_search *search, struct err *err);
+
+/* Reports the inodes that the processes in these control groups have open, or in a shared mapping. NULL
+ * stands for all other processes. Returns false if it may have missed a process of the groups. */
+bool users_list_held(const struct strlist *groups, void (*on_inode)(uint64_t inode, void *data), void *data);

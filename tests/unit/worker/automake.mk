@@ -7,6 +7,7 @@ UNIT_TESTS += \
 	tests/unit/worker/test-local-copy \
 	tests/unit/worker/test-measure \
 	tests/unit/worker/test-names \
+	tests/unit/worker/test-path-list \
 	tests/unit/worker/test-pipe-buffers \
 	tests/unit/worker/test-privileges \
 	tests/unit/worker/test-redial \
@@ -16,4 +17,5 @@ UNIT_TESTS += \
 	tests/unit/worker/test-unit-journal \
 	tests/unit/worker/test-uplink
 
+tests_unit_worker_test_local_copy_LDFLAGS = -Wl,--wrap=scan_is_recent,--wrap=scan_arm,--wrap=freeze_begin
 tests_unit_worker_test_names_LDFLAGS = -Wl,--wrap=uplink_send,--wrap=uplink_poll_silence,--wrap=uplink_leader_id
