@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
+#include "fleetd/api/releases/scope.h"
 #include "units/file.h"
 
 #define WAIT_DEFAULT_MS 30000u
@@ -19,6 +20,24 @@ struct list_wait {
 static uint64_t due_ms(const struct api_request *request)
 {
     return ((const struct list_wait *)request->work)->due_ms;
+}
+
+static void postpone(const struct api_request *request, uint64_t now_ms)
+{
+    struct list_wait *wait = request->work;
+
+    wait->due_ms = MIN(now_ms + COMPARE_MS, wait->deadline_ms);
+}
+
+/* One comparison serves all requests that wait with the same view and version of a list. */
+static void postpone_equals(const struct api_request *request, uint64_t now_ms)
+{
+    for (const struct api_request *other = request->api->lists[API_SLEEPERS]; other != NULL;
+         other = other->next)
+        if (other->method == request->method && api_is_releaser(other) == api_is_releaser(request) &&
+            streq(api_query(other, "after"), api_query(request, "after")) &&
+            streq(api_query(other, "lost"), api_query(request, "lost")))
+            postpone(other, now_ms);
 }
 
 static int answer_or_sleep(struct api_request *request, struct err *err)
@@ -35,7 +54,8 @@ static int answer_or_sleep(struct api_request *request, struct err *err)
     if (streq(version, api_query(request, "after"))) {
         if (now_ms >= wait->deadline_ms)
             return api_answer_empty(request, 204);
-        wait->due_ms = MIN((now_ms / COMPARE_MS + 1) * COMPARE_MS, wait->deadline_ms); /* All share a tick. */
+        postpone(request, now_ms);
+        postpone_equals(request, now_ms);
         return api_request_sleep(request, API_SLEEPERS, due_ms, answer_or_sleep);
     }
     r = wait->list->build(request, &json, err);

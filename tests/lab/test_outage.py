@@ -165,10 +165,13 @@ def test_a_starting_container_is_checked_often(cluster: Cluster) -> None:
     apply("cpu", f"HealthCmd={count} 3", "ContainerName=worker-%H", "Exec=sleep inf")
 
     # As the image of a database, it passes the check while a temporary server listens on localhost.
-    apply("db", f"HealthCmd={count} 2", "Exec=sh -c 'httpd -p 127.0.0.1:1; sleep 5; touch /tmp/real; exec serve'",
-          "[X-Fleet]", "Announce=8080")
-    assert inside(host, "db.service", "ls /tmp/real") == "/tmp/real"
+    for name, line in (("db1", "\n".join(web[1:4])), ("db2", "PublishPort=81:8080"), ("db3", "Network=host")):
+        apply(name, f"HealthCmd={count} 2", "Exec=sh -c 'httpd -p 127.0.0.1:1; sleep 5; touch /tmp/real; exec serve'", line)
+        assert inside(host, f"{name}.service", "ls /tmp/real") == "/tmp/real"
+    apply("hangs", f"HealthCmd={count} 3 || {{ sleep 20; false; }}", "HealthTimeout=5s")
+    apply("wavers", f"HealthCmd={count} 3 && mkdir /tmp/once")
     wait_checks_ended(host)
+    assert podman(host, "inspect", "--format={{.State.Health.Status}}", "systemd-db1", "systemd-wavers") == "healthy\nstarting"
 
     apply("never", "HealthCmd=echo >>/tmp/checks; false", options=("--no-block",))
     wait_until(lambda: int(inside(host, "never.service", "wc -l </tmp/checks") or 0) > 3, 60, "several checks")

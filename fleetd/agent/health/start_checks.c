@@ -6,31 +6,41 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include <arpa/inet.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/health/probe.h"
 
 #define PAUSE_MIN_MS 50u
 #define PAUSE_MAX_MS 2000u
-#define TEXT_MAX     ((size_t)1 << 20)
+#define COSTLY_MS \
+    500u /* A longer check gets a fifth of the time, because it shares the container's limits. */
+#define STEADY_MS          1000
+#define TIMEOUT_DEFAULT_MS 30000u
+#define TEXT_MAX           ((size_t)1 << 20)
 
 #define ARGUMENTS(...) ((char *const[]){__VA_ARGS__, NULL})
 
-/* Prints the process, the timeout and the words of the check, each with a NUL behind it. */
-#define INSPECT_FORMAT                                                                         \
-    "--format={{printf \"%d%c%d%c\" .State.Pid 0 .Config.Healthcheck.Timeout.Milliseconds 0}}" \
-    "{{with .Config.Healthcheck}}{{range .Test}}{{printf \"%s%c\" . 0}}{{end}}{{end}}"
+/* Each field has a NUL behind it. The check has one for each of its words. */
+enum { FIELD_PID, FIELD_NETWORK, FIELD_PORTS, FIELD_TIMEOUT, FIELD_CHECK };
+#define INSPECT_FORMAT                                                                                     \
+    "--format={{printf \"%d%c%s%c%v%c\" .State.Pid 0 .HostConfig.NetworkMode 0 .NetworkSettings.Ports 0}}" \
+    "{{with .Config.Healthcheck}}{{printf \"%d%c\" .Timeout.Milliseconds 0}}"                              \
+    "{{range .Test}}{{printf \"%s%c\" . 0}}{{end}}{{end}}"
 
 struct container {
     char *id; /* NULL: it has not started yet. */
     uint64_t pid, timeout_ms;
+    bool may_serve;
     struct strlist check; /* The command, with a NULL at its end. */
 };
 
@@ -62,8 +72,7 @@ static void read_proc(uint64_t pid, const char *name, char end, struct strlist *
         read_fields(fd, end, ret);
 }
 
-/* Returns whether the command succeeds. There is no timeout, because a killed "podman exec" leaves its
- * process in the container. */
+/* Returns whether the command succeeds. */
 static bool run(char *const argv[], char end, struct strlist *output)
 {
     int ends[2], status;
@@ -119,16 +128,21 @@ static bool inspect(struct container *c)
 {
     _cleanup_(strlist_done) struct strlist fields = {0};
     struct strlist words; /* Borrowed. */
-    bool is_script, has_keyword;
+    bool is_script;
+    size_t first;
 
     if (!run(ARGUMENTS("podman", "container", "inspect", INSPECT_FORMAT, "--", c->id), '\0', &fields) ||
-        fields.count < 3 || parse_uint64(fields.items[0], 1, INT_MAX, &c->pid) < 0 ||
-        parse_uint64(fields.items[1], 0, UINT64_MAX, &c->timeout_ms) < 0 || streq(fields.items[2], "NONE"))
+        fields.count <= FIELD_CHECK || streq(fields.items[FIELD_CHECK], "NONE") ||
+        parse_uint64(fields.items[FIELD_PID], 1, INT_MAX, &c->pid) < 0 ||
+        parse_uint64(fields.items[FIELD_TIMEOUT], 0, UINT64_MAX, &c->timeout_ms) < 0)
         return false;
-    is_script = streq(fields.items[2], "CMD-SHELL");
-    has_keyword = is_script || streq(fields.items[2], "CMD");
-    words =
-        (struct strlist){.items = fields.items + 2 + has_keyword, .count = fields.count - 2 - has_keyword};
+    /* Podman lists no ports of a container that shares a network, as in "container:ID". */
+    c->may_serve = c->may_serve || strstr(fields.items[FIELD_PORTS], "/tcp") != NULL ||
+                   streq(fields.items[FIELD_NETWORK], "host") ||
+                   strchr(fields.items[FIELD_NETWORK], ':') != NULL;
+    is_script = streq(fields.items[FIELD_CHECK], "CMD-SHELL");
+    first = FIELD_CHECK + (is_script || streq(fields.items[FIELD_CHECK], "CMD"));
+    words = (struct strlist){.items = fields.items + first, .count = fields.count - first};
     strlist_add_split(&c->check, "podman --events-backend=none exec --", ' ');
     strlist_add(&c->check, c->id);
     if (is_script) {
@@ -141,66 +155,106 @@ static bool inspect(struct container *c)
     return true;
 }
 
-/* A line of /proc/net/tcp or tcp6. An address consists of words in the host's byte order. */
-static bool is_open_listener(const char *line)
+/* ---- its sockets ---- */
+
+/* Adds the socket of a line of /proc/net/tcp or tcp6, if it listens beyond localhost. An address consists of
+ * words in the host's byte order. */
+static void add_listener(const char *line, struct strlist *sockets)
 {
-    char address[33], state[3];
+    char address[33], state[3], inode[21];
     uint32_t last;
 
-    if (sscanf(line, "%*s %32[0-9A-F]:%*s %*s %2s", address, state) != 2 || !streq(state, "0A") ||
-        strlen(address) < 8)
-        return false;
+    if (sscanf(line, "%*s %32[0-9A-F]:%*s %*s %2s %*s %*s %*s %*s %*s %20s", address, state, inode) != 3 ||
+        !streq(state, "0A") || strlen(address) < 8)
+        return;
     last = ntohl((uint32_t)strtoul(address + strlen(address) - 8, NULL, 16));
-    return last != 1 && last >> 24 != IN_LOOPBACKNET;
+    if (last != 1 && last >> 24 != IN_LOOPBACKNET)
+        strlist_take(sockets, xasprintf("socket:[%s]", inode));
+}
+
+/* A container in a pod or in the host's network still has its own mount namespace. 0: there is no such
+ * process. */
+static ino_t namespace_of(uint64_t pid)
+{
+    _cleanup_(freep) char *path = xasprintf("/proc/%u/ns/mnt", (unsigned)pid);
+    struct stat st;
+
+    return stat(path, &st) == 0 ? st.st_ino : 0;
+}
+
+static bool holds_any(const char *pid, const struct strlist *sockets)
+{
+    _cleanup_(freep) char *path = xasprintf("/proc/%s/fd", pid);
+    _cleanup_(closedirp) DIR *fds = opendir(path);
+
+    DIRECTORY_FOREACH (entry, fds) {
+        char target[32] = "";
+
+        if (readlinkat(dirfd(fds), entry->d_name, target, sizeof target - 1) > 0 &&
+            strlist_has(sockets, target))
+            return true;
+    }
+    return false;
 }
 
 /* The images of databases begin with a temporary server on a local socket, which passes the usual checks. */
 static bool listens(const struct container *c)
 {
-    _cleanup_(strlist_done) struct strlist lines = {0};
+    _cleanup_(strlist_done) struct strlist lines = {0}, sockets = {0};
+    _cleanup_(closedirp) DIR *proc = NULL;
+    const ino_t own = namespace_of(c->pid);
 
     read_proc(c->pid, "net/tcp", '\n', &lines);
     read_proc(c->pid, "net/tcp6", '\n', &lines);
     for (size_t i = 0; i < lines.count; i++)
-        if (is_open_listener(lines.items[i]))
+        add_listener(lines.items[i], &sockets);
+    proc = sockets.count > 0 && own != 0 ? opendir("/proc") : NULL;
+    DIRECTORY_FOREACH (entry, proc)
+        if (namespace_of(strtoull(entry->d_name, NULL, 10)) == own && holds_any(entry->d_name, &sockets))
             return true;
     return false;
 }
 
-/* Tells systemd in conmon's name, and then Podman, which records only its own checks. */
+/* ---- checking ---- */
+
+static bool passes(const struct container *c)
+{
+    return probe_command(c->check.items, c->timeout_ms ?: TIMEOUT_DEFAULT_MS, &(struct err){0}) == 0;
+}
+
+/* Tells systemd in conmon's name. Podman records only its own checks, and would count a failure. So it gets
+ * an extra one only if the result is steady. */
 static void report_ready(const struct container *c, uint64_t main_pid)
 {
     _cleanup_(freep) char *sender = xasprintf("--pid=%u", (unsigned)main_pid);
 
     run(ARGUMENTS("env", "NOTIFY_SOCKET=/run/systemd/notify", "systemd-notify", "--ready", sender), '\0',
         NULL);
-    run(ARGUMENTS("podman", "healthcheck", "run", "--", c->id), '\0', NULL);
+    poll(NULL, 0, STEADY_MS);
+    if (passes(c))
+        run(ARGUMENTS("podman", "healthcheck", "run", "--", c->id), '\0', NULL);
 }
-
-/* ---- the two commands ---- */
 
 int start_checks_follow(const char *unit, const char *kind)
 {
-    _cleanup_(container_done) struct container c = {0};
+    _cleanup_(container_done) struct container c = {.may_serve = streq(kind, START_CHECKS_SERVER)};
     const uint64_t begin_ms = now_ms();
     uint64_t main_pid = 0;
 
     while (is_starting(unit, &main_pid)) {
-        uint64_t took_ms = 0;
+        uint64_t check_ms, took_ms;
 
         if (c.id == NULL && (c.id = container_id(main_pid)) != NULL && !inspect(&c))
             break;
-        if (c.id != NULL && (!streq(kind, START_CHECKS_SERVER) || listens(&c))) {
-            const uint64_t check_ms = now_ms();
-            const bool passes = run(c.check.items, '\0', NULL);
-
-            took_ms = now_ms() - check_ms;
-            if (passes && (c.timeout_ms == 0 || took_ms < c.timeout_ms)) {
-                report_ready(&c, main_pid);
-                break;
-            }
+        check_ms = now_ms();
+        if (c.id != NULL && (!c.may_serve || listens(&c)) && passes(&c)) {
+            report_ready(&c, main_pid);
+            break;
         }
-        poll(NULL, 0, (int)MIN(PAUSE_MIN_MS + took_ms + (now_ms() - begin_ms) / 20, PAUSE_MAX_MS));
+        took_ms = now_ms() - check_ms;
+        poll(NULL, 0,
+             (int)(MIN(PAUSE_MIN_MS + (check_ms - begin_ms) / 20, PAUSE_MAX_MS) +
+                   (took_ms > COSTLY_MS ? 4 * took_ms : took_ms)));
     }
     return EXIT_SUCCESS;
 }

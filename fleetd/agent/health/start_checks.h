@@ -8,7 +8,7 @@
  * fleet-health follow UNIT KIND: that service. */
 #define START_CHECKS_LAUNCH "starting"
 #define START_CHECKS_FOLLOW "follow"
-#define START_CHECKS_SERVER "server" /* The KIND of a container that is checked only while it listens. */
+#define START_CHECKS_SERVER "server" /* The KIND of a container that announces a TCP port. */
 
 /* Both return an exit status. */
 int start_checks_launch(const char *program, const char *service, const char *kind);
