@@ -142,7 +142,8 @@ static struct dashboard_reply pass(const struct dashboard *dashboard, const stru
     if (access == DASHBOARD_CHANGES && !dashboard->allows_changes)
         return dashboard_refuse(403, DASHBOARD_READ_ONLY,
                                 "the dashboard only reads: start it with --allow-changes");
-    call.wait_ms = write_target(path, body == NULL ? &request->query : &(struct strlist){0}, &target);
+    call.wait_ms =
+        write_target(path, access == DASHBOARD_READS ? &request->query : &(struct strlist){0}, &target);
     if (body != NULL && access == DASHBOARD_READS)
         call.wait_ms = take_wait(body);
     call.path = target.text;

@@ -20,7 +20,7 @@ sys.path[1:1] = [str(LAB), str(LAB / "harness")]
 
 from browser import Browser, Dashboard  # type: ignore[import]  # noqa: E402
 from fleet import Cluster  # type: ignore[import]  # noqa: E402
-from lab import Host, Lab, exit_on_signals  # type: ignore[import]  # noqa: E402
+from lab import Host, Lab, exit_on_signals, wait_until  # type: ignore[import]  # noqa: E402
 from nights import Shop  # type: ignore[import]  # noqa: E402
 from prometheus import promtool  # type: ignore[import]  # noqa: E402
 from testing import NotHere  # type: ignore[import]  # noqa: E402
@@ -31,6 +31,7 @@ RATIO_MAX = 2
 WATCH_S = 45
 DAY_S = 86400
 WORKERS = "[Service]\nExecStart=sleep infinity\n[X-Fleet]\nReplicas=46\nUpdateWatchSec=0\n"  # The shop has four more.
+OLDEST = "count(fleet_unit_memory_bytes offset 28d)"
 CHARTED = ('{job="usage"}', '{__name__=~"proxy:.*",proxy="web.8080"}')
 # Returns the milliseconds until the frame after the charts' first one, and the page's queries.
 SHOW_MONTH = """new Promise((done) => {
@@ -106,12 +107,17 @@ def measure(cluster: Cluster, interval_s: int) -> bool:
     write_month(series, home.root / "var/cache/private/metrics/data", interval_s)
     home.run(["chown", "-R", "--reference=/var/cache/private/metrics", "/var/cache/private/metrics/data"])
     shop.ctl("start", "metrics")
-    shop.wait_value("count(fleet_unit_memory_bytes offset 28d)", 50)
+    shop.wait_value(OLDEST, 50)
     page_ms, floor_ms = month_ms(cluster, home)
     private = memory_mb(home, "RssAnon")
     print(f"memory: {resident:.0f} MB resident; after the month's charts {private:.0f} MB without the file cache, "
           f"{memory_mb(home, 'VmRSS'):.0f} MB with it")
     print(f"a month of {len(series)} series: charts {page_ms:.0f} ms, queries {floor_ms:.0f} ms, ratio {page_ms / floor_ms:.2f}")
+    begin = time.monotonic()
+    cluster.ctl(shop.client, "drain", "--no-block", home.name)
+    wait_until(lambda: not home.is_active("metrics.service"), 300, "the add-on to move")
+    print(f"a drain moves that history in {time.monotonic() - begin:.1f} s")
+    shop.wait_value(OLDEST, 50)
     return max(costs) < CORE_PERCENT_MAX and max(resident, private) < MEMORY_MB_MAX and page_ms <= RATIO_MAX * floor_ms
 
 

@@ -149,10 +149,18 @@ def test_dashboard_needs_the_key_in_its_header(b: Bench) -> None:
         for path in ("/session", "/fleet/v1/units", f"/fleet/v1/units?key={d.key}", "/fleet/v1/nonsense"):
             for key in (None, "", d.token, "f" * 64):
                 assert d.refusal("GET", path, X_Fleet_Key=key) == (403, "bad-key")
+        assert d.refusal("POST", "/series", {"queries": []}, X_Fleet_Key=None) == (403, "bad-key")
         assert passed(b) == []
         status, session = d.ask("GET", "/session")
         assert (status, session["allowChanges"], session["endpoint"]) == (200, False, b.socket)
         assert d.ask("GET", "/fleet/v1/units") == (200, {"units": []})
+
+
+def test_dashboard_passes_the_parameters_of_a_search(b: Bench) -> None:
+    b.fake.on("POST", "/journals", json={})
+    with Dashboard(b).log_in() as d:
+        assert d.ask("POST", "/fleet/v1/journals?past=yes", {"units": ["a.service"]}) == (200, {})
+    assert [query for _, _, query, _, _ in b.fake.requests("POST", "/journals")] == [{"past": "yes"}]
 
 
 def test_dashboard_refuses_other_hosts_and_origins(b: Bench) -> None:

@@ -464,6 +464,13 @@ def test_mirrors_show_the_cost_of_a_loss(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         for text in (f"{mirror['mirror']}, ", " s old", "fails over, and loses at most", "waits for its home"):
             tab.wait_text(text, "[aria-label=Data]")
+        tab.resize(1300, 800)
+        assert tab.evaluate("""{
+            const table = document.querySelector("[aria-label=Data] table"), cell = table.rows[1].cells[3];
+            const reason = cell.appendChild(new Text(" a long reason".repeat(20)));
+            const heights = [...table.querySelectorAll("a[href*=machines]")].map((one) => one.offsetHeight);
+            reason.remove();
+            Math.max(...heights) }""") < 30, "a host name is broken in two"
         tab.resize(360, 740)
         assert tab.evaluate(OVERFLOWING) == []
         tab.visit("#/units/ledger.service")
