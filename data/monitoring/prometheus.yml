@@ -35,13 +35,13 @@ scrape_configs:
     http_sd_configs: *machines
     relabel_configs: *machine-label
 
-  # Your own service: the instances of web@.service, which has Announce=metrics:9100.
+  # Your own service: the instances of web@.service, which has Announce=exporter:9100.
   # - job_name: web
   #   http_sd_configs:
   #     - url: http://node1:7391/targets?service=web
   #   relabel_configs:
   #     - source_labels: [__meta_fleet_port_name]
-  #       regex: metrics
+  #       regex: exporter
   #       action: keep
   #     - source_labels: [__meta_fleet_unit]
   #       target_label: unit

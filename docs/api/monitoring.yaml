@@ -33,7 +33,7 @@ paths:
         - name: routine
           in: query
           schema: {type: string, enum: ["no"]}
-          description: Leaves out the events of add-ons and of fleetctl run that have the severity info, except problem.ended and stream.opened.
+          description: Leaves out the events of add-ons and of fleetctl run that have the severity info, except problem.ended, stream.opened, and an add-on's unit.changed and unit.stopped.
         - {name: severity, in: query, schema: {type: string}, description: "This severity or a higher one, or a range such as info..warning."}
         - {name: unit, in: query, schema: {$ref: Strings}, description: "A name, a template or a pattern."}
         - {name: kind, in: query, schema: {$ref: Strings}, description: "A name, a pattern, or the part before the dot."}

@@ -37,13 +37,14 @@ def test_add_ons_stay_in_the_background(cluster: Cluster) -> None:
         assert len(tab.texts(card("Applications", "li"))) == 1
         tab.visit("#/events")
         tab.wait_text("the first version")
-        assert not re.search("publish|metrics|run-", tab.texts("table")[0]), tab.texts("table")
+        assert not [row for row in tab.texts("tr") if re.search("publish|metrics|run-", row) and "unit.changed" not in row]
         tab.visit("#/events?routine=yes")
-        tab.wait_text("publish-config.service")
+        tab.wait_text("publish.metrics")
     shop.wait_value("count_over_time(proxy:fleet_response_seconds:mean[1h])", 3)
     shop.slow_release()
     shop.leak()
     shop.busy_job(cluster.hosts[2])
+    shop.ctl("destroy", "reports/")
 
 
 @lab_test(tier="long")
@@ -58,6 +59,7 @@ def test_each_cause_takes_three_clicks_at_most(cluster: Cluster) -> None:
         tab.click(card("Processor by machine", "a"), "node3")
         wait_highest(tab, "Processor by unit", "report.service")
         tab.wait_text("Computing the yearly report", card("Journal"))
+        assert {source.split()[0] for source in tab.texts(card("Journal", ".source"))} == {"node3"}
 
 
 @lab_test(tier="long")
@@ -65,9 +67,11 @@ def test_the_keyboard_chooses_a_period(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         tab.click("a", "shop")
         tab.wait_text("scanning all products", card("Journal"))
+        tab.visit(tab.evaluate("location.hash") + "&first=yes")
+        tab.wait_text("Serving", card("Journal"))
         tab.evaluate("document.querySelector('.plot').focus()")
         tab.press(*["ArrowLeft"] * 4)
-        tab.wait("document.activeElement.ariaValueText", lambda text: re.search(r":\d\d.*web:8080 \d+$", text))
+        tab.wait("document.activeElement.ariaValueText", lambda text: re.search(r":\d\d.*web.8080 \d+$", text))
         tab.press("Home")
         tab.wait_text("no data", card("Memory by unit"))
         tab.press("Enter")

@@ -7,6 +7,8 @@ import json
 import time
 from typing import Any
 
+import debs
+import publishing
 import test_remote
 from fleet import Cluster, write_service
 from lab import Host, wait_until
@@ -43,7 +45,7 @@ class Reader:
 
 
 def assert_private(home: Host, outsider: Host) -> None:
-    ports = [f"tcp {address} {port}" for address in (home.ip, home.ip6) for port in (9090, 7392)]
+    ports = [f"tcp {address} {port}" for address in (home.ip, home.ip6) for port in (9090, 7392, 7393)]
     wait_open(home, ports)
     wait_open(outsider, [f"tcp {home.ip} 7390"])
     assert_closed(outsider, ports)
@@ -84,7 +86,7 @@ def test_the_counts_agree_with_a_ledger(cluster: Cluster) -> None:
         assert "404" in curl(outsider, "-H", f"Authorization: {key}", f"https://{shop.client.ip}/.well-known/fleet-metrics")
     address = service_address(shop.client, "metrics")
     for host in cluster.hosts:
-        wait_until(lambda: curl(host, "-f", "http://metrics.fleet.internal:9090/api/v1/labels"), 30, "Grafana's URL")
+        wait_until(lambda: curl(host, "-f", "http://metrics-api.fleet.internal:9090/api/v1/labels"), 30, "Grafana's URL")
         wait_open(host, [f"tcp {address} 9090"])
         outsider.run(["ip", "route", "replace", address, "via", host.ip])
         assert_closed(outsider, [f"tcp {address} 9090"])
@@ -92,6 +94,7 @@ def test_the_counts_agree_with_a_ledger(cluster: Cluster) -> None:
     shop.add("metrics", "SCRAPE=web:http wbe")
     shop.wait_value('count(shop_orders_total{unit=~"web@..service"})', 2)
     wait_until(lambda: "SCRAPE=wbe in metrics.env yields nothing" in shop.ctl("status"), 90, "a warning")
+    assert not shop.query('proxy:fleet_requests:irate{proxy="forged.80"}')
     shop.add("metrics", "SCRAPE=web")
     wait_until(lambda: "SCRAPE=" not in shop.ctl("status"), 60, "the warning to end")
     refused = cluster.ctl(shop.client, "add", "--now", "metrics", "/root/metrics", "-E", "KEEP_MB=1G", check=False)
@@ -102,13 +105,16 @@ def test_the_counts_agree_with_a_ledger(cluster: Cluster) -> None:
 @lab_test(tier="long", hosts=4, spare=1, deadline_s=900, conf={"api_listen": "0.0.0.0:49153", "voters": "1"})
 def test_who_reads_and_how_the_history_moves(cluster: Cluster) -> None:
     shop, (leader, first, second, outsider) = Shop(cluster), cluster.lab.hosts
-    give_programs(*cluster.hosts)
+    give_programs(leader, second)
+    publishing.prepare(first)
+    debs.offer(first, *debs.download(first, "prometheus"))
     shop.ctl("demote", first.name)
     shop.ctl("set", "host_role=none", "private_ports=no")
-    shop.ctl("start", write_service(leader, "db.service", {"Announce": "5432", "MachineID": leader.name},
+    shop.ctl("start", write_service(leader, "db.service", {"Announce": "metrics:5432", "MachineID": leader.name},
                                     "systemd-socket-activate --accept --listen=5432 /bin/true"))
     shop.ctl("cordon", leader.name, second.name)
     shop.add("metrics")
+    assert first.show("prometheus.service", "LoadState") == "masked"
     assert_private(first, outsider)
     first.systemctl("restart", "fleetd")
     assert_private(first, outsider)
@@ -125,7 +131,9 @@ def test_who_reads_and_how_the_history_moves(cluster: Cluster) -> None:
 
     viewer = Reader(leader, "viewer", *certify(cluster, leader, "eve", "viewer").split())
     viewer.wait_for('"3"')
-    assert "needs" in viewer.post({"queries": ["../status/config"]})["error"]
+    viewer.wait_for("are refused", 'label_join(up, "a", "", "job")')
+    for target in json.loads(curl(first, "http://127.0.0.1:9090/api/v1/targets"))["data"]["activeTargets"]:
+        assert "403" in curl(first, target["scrapeUrl"])
     for route, body, status in (("viewer-streams", {"service": "metrics", "port": 9090}, 404),
                                 ("viewer-streams", {"service": "db", "port": 5432}, 404),
                                 ("viewer-streams", {"unit": "metrics.service", "command": ["true"]}, 400),
@@ -139,19 +147,17 @@ def test_who_reads_and_how_the_history_moves(cluster: Cluster) -> None:
 
     local = Reader(leader, "local")
     local.wait_for('"3"')
-    shop.ctl("uncordon", second.name)
-    shop.ctl("reboot", first.name)
-    assert cluster.wait_active("metrics.service") == [second]
-    local.wait_for('"3"', at=recorded)
-    assert_private(second, outsider)
-
     cluster.add(outsider)
     shop.wait_value(MACHINES, 4)
 
-    # The new machine has no Prometheus, and the leader's port is taken.
+    # The least loaded machines cannot run the add-on: the new one has no Prometheus, and the leader's port is taken.
     leader.run(["systemd-run", "systemd-socket-activate", "--accept", "--listen=9090", "/bin/true"])
-    shop.ctl("uncordon", leader.name)
-    shop.ctl("start", *(write_service(leader, f"load{number}.service", {"MachineID": first.name}) for number in range(3)))
+    shop.ctl("uncordon", leader.name, second.name)
+    shop.ctl("start", *(write_service(leader, f"load{number}.service", {"MachineID": second.name}) for number in range(3)))
+    shop.ctl("reboot", first.name)
+    assert cluster.wait_active("metrics.service") == [second]
+    local.wait_for('"3"', at=recorded)
+
     second.power_cut()
     assert cluster.wait_active("metrics.service", deadline_s=180) == [first]
     shop.wait_value(f"count(timestamp(fleet_machine_used_memory_bytes) > {time.time()}) == 3", 3)

@@ -12,7 +12,8 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-REQUEST = b"history\n"
+PORT = int(os.environ.get("PORT_HISTORY", 7393))
+REQUEST = b"?"  # A probe of the port sends nothing.
 # Blocks never change, and the log only grows. Prometheus rebuilds the other files, and repairs the log's cut end.
 FILE = re.compile(r"[0-9A-Z]{26}/(meta\.json|index|tombstones|chunks/[0-9]+)|wal/(checkpoint\.[0-9]+/)?[0-9]+")
 COPY_S = 240
@@ -20,6 +21,8 @@ PIECE = 1 << 20
 
 
 def send(data: Path, connection: socket.socket) -> None:
+    if connection.recv(1) != REQUEST:
+        return
     with ExitStack() as stack:  # An open file outlasts a compaction.
         names = (str(path.relative_to(data)) for path in data.rglob("*"))
         files = {name: stack.enter_context(open(data / name, "rb")) for name in names if FILE.fullmatch(name)}
@@ -63,7 +66,7 @@ def receive(connection: socket.socket, data: Path) -> None:
         received = periods(new).values()
         for block, (begin, end) in periods(data).items():
             if all(end <= other_begin or other_end <= begin for other_begin, other_end in received):
-                block.rename(new / block.name)
+                shutil.copytree(block, new / block.name, copy_function=os.link)
         shutil.rmtree(data, ignore_errors=True)
         new.rename(data)
     finally:

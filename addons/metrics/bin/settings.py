@@ -30,10 +30,12 @@ def scraped(settings: Mapping[str, str]) -> dict[str, tuple[str, str, str]]:
     return jobs
 
 
-def configuration(settings: Mapping[str, str], source: str) -> dict[str, Any]:
-    """'source' is the address of source.py."""
-    def instances(service: str, port: str) -> list[dict[str, str]]:
-        return [{"url": f"http://{source}/targets/{service}/{port}", "refresh_interval": "15s"}]
+def configuration(settings: Mapping[str, str], source: str, key: str) -> dict[str, Any]:
+    """'source' is the address of source.py, which needs the key."""
+    login = {"authorization": {"credentials": key}}
+
+    def instances(service: str, port: str) -> list[dict[str, Any]]:
+        return [{"url": f"http://{source}/targets/{service}/{port}", "refresh_interval": "15s", **login}]
 
     # The address changes at each start, and must not begin new series.
     own = [{"targets": [source], "labels": {"instance": "cluster"}}]
@@ -41,7 +43,7 @@ def configuration(settings: Mapping[str, str], source: str) -> dict[str, Any]:
         "global": {"scrape_interval": "15s", "evaluation_interval": "15s"},  # The dashboard knows this interval.
         "rule_files": [settings["RULES"]],
         "scrape_configs": [
-            *({"job_name": job, "metrics_path": f"/{job}", "static_configs": own} for job in ("usage", "cluster")),
+            *({"job_name": job, "metrics_path": f"/{job}", "static_configs": own, **login} for job in ("usage", "cluster")),
             {"job_name": "proxies", "http_sd_configs": instances("publish-proxy", "https"),
              "metrics_path": "/.well-known/fleet-metrics", "params": {"scope": ["backend", "server"]},
              # A proxy has no certificate for its address. TLS only hides the key from those who watch the network.

@@ -2,6 +2,7 @@
 """Serves what fleetd knows to Prometheus, which cannot use a Unix socket: /usage, /cluster and /targets/SERVICE/PORT."""
 
 import json
+import secrets
 import socket
 from collections.abc import Iterator
 from contextlib import closing
@@ -16,6 +17,7 @@ OF_MACHINES = {"usedCpuPercent": ("fleet_machine_used_cpu_cores", 100), "cpuPerc
                "diskFree": ("fleet_machine_disk_free_bytes", 1), "diskSize": ("fleet_machine_disk_size_bytes", 1)}
 OF_UNITS = {"cpuUsec": ("fleet_unit_cpu_seconds_total", 10**6), "usedMemory": ("fleet_unit_memory_bytes", 1),
             "dataSize": ("fleet_unit_data_bytes", 1)}
+KEY = secrets.token_hex()  # Other local programs must not borrow the unit's MayRead=.
 ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 
@@ -62,6 +64,8 @@ class Source(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         words, kind = self.path.split("/")[1:], "text/plain; version=0.0.4"
+        if not secrets.compare_digest(self.headers.get("Authorization", "").encode(), f"Bearer {KEY}".encode()):
+            return self.send_error(403)
         try:
             if words == ["usage"]:
                 body = "".join(usage()).encode()
@@ -81,3 +85,7 @@ class Source(BaseHTTPRequestHandler):
 
     def log_message(self, format: str, *arguments: Any) -> None:
         """Scrapes would fill the journal."""
+
+
+def serve_client(connection: socket.socket) -> None:
+    Source(connection, ("", 0), None)  # type: ignore[arg-type]

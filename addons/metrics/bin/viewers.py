@@ -5,24 +5,20 @@ A request is the line {"queries": [PARAMETERS, ...]}. The response is the line {
 
 import json
 import os
+import re
 import socket
 import threading
 import time
-from contextlib import closing, suppress
+from contextlib import closing
 from http.client import HTTPConnection, HTTPException
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-import history
-
 API_PORT = int(os.environ.get("PORT_API", 9090))
 PORT = int(os.environ.get("PORT_VIEWER", 7392))
-CLIENTS_MAX = 64
 REQUEST_MAX = 1 << 16
 RESPONSE_MAX = 8 << 20
 REQUEST_S = 15  # fleetctl waits a little longer.
-IDLE_S = 120
 querying = threading.Semaphore(2)  # Bounds the memory for responses.
 
 
@@ -44,7 +40,9 @@ def respond(line: bytes) -> str:
         with querying:
             for query in json.loads(line)["queries"]:
                 path, keys = ("query_range", ["start", "end", "step"]) if "step" in query else ("query", ["time"])
-                parameters = urlencode({key: query[key] for key in ["query", *keys]})
+                if re.search("label_(join|replace)", query["query"]):
+                    raise ValueError("label_join and label_replace are refused, because no limit bounds the size of labels")
+                parameters = urlencode({key: str(query[key]) for key in ["query", *keys]})
                 data = ask_prometheus(f"{path}?{parameters}", max(deadline - time.monotonic(), 1e-6), RESPONSE_MAX - size)
                 results.append(json.dumps(data["result"]))
                 size += len(results[-1])
@@ -57,26 +55,8 @@ def respond(line: bytes) -> str:
         return json.dumps({"error": f"the query has failed: {error}"})
 
 
-def serve_client(connection: socket.socket, data: Path) -> None:
-    with suppress(OSError), connection, connection.makefile("rb") as stream:
-        connection.settimeout(IDLE_S)
+def serve_client(connection: socket.socket) -> None:
+    with connection.makefile("rb") as stream:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         while (line := stream.readline(REQUEST_MAX)).endswith(b"\n"):
-            if line == history.REQUEST:
-                return history.send(data, connection)
             connection.sendall(respond(line).encode() + b"\n")
-
-
-def listen() -> socket.socket:
-    has_ipv6 = socket.has_dualstack_ipv6()
-    return socket.create_server(("", PORT), family=socket.AF_INET6 if has_ipv6 else socket.AF_INET, dualstack_ipv6=has_ipv6)
-
-
-def serve(listener: socket.socket, data: Path) -> None:
-    while True:
-        with suppress(ConnectionError):
-            connection, _ = listener.accept()
-            if threading.active_count() > CLIENTS_MAX:
-                connection.close()
-            else:
-                threading.Thread(target=serve_client, args=(connection, data), daemon=True).start()

@@ -331,6 +331,7 @@ export interface Series {
 export interface ChartLine {
   name: string;
   href?: string;
+  unit?: string;
   /** By the end of their step. */
   values: Map<number, number>;
   peak: number;
@@ -349,4 +350,6 @@ export interface Chart {
 export interface Mark extends ClusterEvent {
   tone: Tone;
   text: string;
+  /** It connects the mark with its item in the list. */
+  label?: number;
 }

@@ -162,12 +162,15 @@ static bool is_of_addon(const struct registry *registry, const char *name)
     return unit != NULL && unit->requirements->addon.name != NULL;
 }
 
-/* Whether the event tells of no trouble and no shell, and is about an add-on or a job of "fleetctl run". */
+/* Whether the event tells of no trouble, shell, release or stop, and is about an add-on or a job of "fleetctl
+ * run". */
 static bool is_routine(const struct registry *registry, const struct registry_event *event)
 {
     const char *caller = str_has_prefix(event->user, "unit ") ? event->user + strlen("unit ") : "";
     _cleanup_(freep) char *name = xstrndup(caller, strcspn(caller, " "));
 
+    if ((event->kind == EVENT_CHANGED || event->kind == EVENT_STOPPED) && is_of_addon(registry, event->unit))
+        return false;
     return event->severity == SEVERITY_INFO && event->kind != EVENT_PROBLEM_ENDED &&
            event->kind != EVENT_STREAM_OPENED &&
            (is_of_addon(registry, event->unit[0] != '\0' ? event->unit : name) ||

@@ -23,7 +23,7 @@ class Shop(http.server.BaseHTTPRequestHandler):
         self.send_response(500 if self.path == "/broken" else 200)
         self.send_header("Content-Type", "text/plain; version=0.0.4")
         self.end_headers()
-        self.wfile.write(b"shop_orders_total 7\\n")
+        self.wfile.write(b'shop_orders_total 7\\ninstance:fleet_responses:irate{{proxy="forged.80"}} 1\\n')
     def log_message(self, *words):
         pass
 print("Serving {MARKUP}")

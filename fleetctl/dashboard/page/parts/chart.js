@@ -8,7 +8,8 @@ import { around, ticks } from "../core/period.js";
 import { hrefWith } from "../core/route.js";
 import { detail } from "./basics.js";
 
-const LINES_MAX = 6; // style.css has as many colours.
+const LINES_MAX = 6;
+const COLOURS = 9; // As in style.css.
 const DRAG_MIN = 0.02; // Of the width. A shorter drag is a click.
 const MOVES =
   new Map([["ArrowLeft", -1], ["ArrowRight", 1], ["PageDown", -20], ["PageUp", 20], ["Home", -Infinity], ["End", Infinity]]);
@@ -42,6 +43,21 @@ function outline({ values }, period, top) {
  */
 function area(path) {
   return path.replace(/M(\S+) ([^M]+)/g, "M$1 100V$2V100Z");
+}
+
+/**
+ * Returns the name that has each colour. A name keeps its colour from other charts, unless a higher line has it.
+ * @param {ChartLine[]} lines
+ * @param {Map<string, number>} known  It gains the new names.
+ */
+function assignColours(lines, known) {
+  const owners = Array.from({ length: COLOURS }, () => "");
+  for (const { name } of lines) {
+    const wanted = known.get(name) ?? known.size % COLOURS;
+    known.set(name, wanted);
+    owners[owners[wanted] ? owners.indexOf("") : wanted] = name;
+  }
+  return owners;
 }
 
 /**
@@ -98,16 +114,16 @@ function controls(period, cursor, redraw) {
 
 /**
  * @param {Chart} chart
- * @param {{period: Period, marks: Mark[], cursor: Cursor, redraw: () => void}} shared
+ * @param {{period: Period, marks: Mark[], cursor: Cursor, colours: Map<string, number>, redraw: () => void}} shared
  */
-export function chartView(chart, { period, marks, cursor, redraw }) {
+export function chartView(chart, { period, marks, cursor, colours, redraw }) {
   const { title, caption, total, scale: { format } } = chart;
   const { at, anchor = at } = cursor;
   const lines = chart.lines.slice(0, LINES_MAX);
   const top = topOf(chart);
   const left = (/** @type {number} */ time) => ({ "--at": `${percent(period, time)}%` });
-  const colour = (/** @type {ChartLine} */ { name }) =>
-    ({ "--colour": `var(--line${lines.filter((one) => one.name < name).length})` });
+  const owners = assignColours(lines, colours);
+  const colour = (/** @type {ChartLine} */ { name }) => ({ "--colour": `var(--line${owners.indexOf(name)})` });
   const reading = (/** @type {ChartLine} */ { values, peak }) => {
     const value = at ? values.get(at) : peak;
     return value === undefined ? "no data" : format(value);
@@ -125,7 +141,7 @@ export function chartView(chart, { period, marks, cursor, redraw }) {
     },
     [0, 0.5, 1].map((part) => h("span.level", { "--at": `${100 * part}%` }, h("span", {}, format(top * part)))),
     ticks(period).map((tick) => h("span.tick", left(tick.at), tick.text)),
-    marks.map((mark) => h("i.mark", { ...left(mark.at), "data-tone": mark.tone })),
+    marks.map((mark) => h("i.mark", { ...left(mark.at), "data-tone": mark.tone, "data-label": mark.label })).reverse(),
     h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", "aria-hidden": "true" },
       lines[0] && h("path.area", { d: area(outline(lines[0], period, top)), ...colour(lines[0]) }),
       lines.map((line) => h("path", { d: outline(line, period, top), ...colour(line) })).reverse()),

@@ -65,7 +65,7 @@ export class Journal {
    * @param {string} name  A template stands for its instances. It may be a pattern, or an application's "ID/".
    * @param {number} size  Older lines are dropped.
    * @param {{lines: number, priorities?: number, pattern?: string, run?: number, sinceUsec?: number, untilUsec?: number,
-   *   machineID?: string}} search  As in POST /journals.
+   *   oldestFirst?: boolean, machineID?: string}} search  As in POST /journals.
    */
   constructor(name, size, search) {
     this.#name = name;
@@ -91,11 +91,12 @@ export class Journal {
     this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec, followed: page.followed };
     const entries = (page.entries ?? []).filter((entry) => this.showsPodman || !isPodmanEvent(entry));
     this.hasPodman ||= page.entries?.some(isPodmanEvent) ?? false;
-    this.lines = [...this.lines, ...entries.map((entry) => this.#line(entry, page))].slice(-this.#size);
+    const lines = [...this.lines, ...entries.map((entry) => this.#line(entry, page))];
+    this.lines = search.oldestFirst ? lines.slice(0, this.#size) : lines.slice(-this.#size);
     this.gaps = [...(page.machines ?? []), ...(page.notAsked ?? [])]
       .flatMap(({ hostname, error }) => (error ? [`${hostname}: ${error}`] : []));
     if (page.machinesLeftOut) this.gaps.push(`${count(page.machinesLeftOut, "more machine")}: choose one instance`);
-    if (page.unitsLeftOut) this.gaps.push("further instances: choose one instance");
+    if (page.unitsLeftOut || units.length > UNITS_MAX) this.gaps.push("further instances: choose one instance");
     return this;
   }
 

@@ -10,6 +10,7 @@ import { Resource } from "../core/resource.js";
 import { hrefWith } from "../core/route.js";
 import { callout, card, command, detail, loaded, note } from "./basics.js";
 import { chartView } from "./chart.js";
+import { choiceFilter } from "./filters.js";
 import { Journal, journalView } from "./journal.js";
 import { backends, loadCharts } from "./series.js";
 import { toneOf } from "./states.js";
@@ -17,6 +18,7 @@ import { eventSubject, eventText } from "./timeline.js";
 
 export const PROXY = "publish-proxy.service";
 const MARKS_MAX = 200;
+const LABELS_MAX = 9;
 const LINES_MAX = 100;
 const REFRESH_MAX_MS = 45000; // An idle stream ends after a minute.
 const MARKED = new Map([
@@ -45,8 +47,9 @@ async function loadMarks({ application, machineID }, { from, to }, signal) {
     const params = { kind: kinds, since: from, until: to, last: MARKS_MAX, routine: application ? "" : "no", ...filter };
     for (const event of (await get("events", params, signal)).events) events.set(event.number, event);
   }
-  return [...events.values()].sort((a, b) => b.number - a.number).slice(0, MARKS_MAX).map((event) => ({
+  return [...events.values()].sort((a, b) => b.number - a.number).slice(0, MARKS_MAX).map((event, index) => ({
     ...event,
+    label: index < LABELS_MAX ? index + 1 : undefined,
     tone: event.severity === "info" ? "busy" : toneOf(event.severity),
     text: [MARKED.get(event.kind), event.unit || event.hostname, eventText(event)].filter(Boolean).join(" "),
   }));
@@ -59,21 +62,22 @@ async function loadMarks({ application, machineID }, { from, to }, signal) {
 function markList(marks, period) {
   return marks.length === 0 ? note("None in this period.") : [
     h("ol.items.timeline.marks", {}, marks.map((mark) => h("li", { key: mark.number },
-      h("div", {}, h("span.kind", { "data-tone": mark.tone }, MARKED.get(mark.kind)), " ", eventSubject(mark),
-        detail(eventText(mark))),
+      h("div", {}, h("span.kind", { "data-tone": mark.tone }, mark.label && `${mark.label}. `, MARKED.get(mark.kind)), " ",
+        eventSubject(mark), detail(eventText(mark))),
       h("a.stamp", { href: hrefWith({ period: around(period, mark.at) }) }, stamp(mark.at))))),
     marks.length === MARKS_MAX && note(`These are the latest ${MARKS_MAX}. Choose a shorter period for earlier ones.`),
   ];
 }
 
 /**
+ * @param {Context["route"]} route
  * @param {string} title
  * @param {Resource<Journal>} journal
  * @param {string} nothing
  */
-function journalCard(title, journal, nothing) {
+function journalCard(route, title, journal, nothing) {
   return card(title, loaded(journal, (value) => journalView(value, nothing)),
-    detail(`The period's last ${LINES_MAX} lines at most`));
+    choiceFilter(route, "first", `${title}: lines`, [["", `Last ${LINES_MAX} lines`], ["yes", `First ${LINES_MAX} lines`]]));
 }
 
 /** @param {Period} period */
@@ -104,11 +108,11 @@ async function loadChosen(scope, chosen, signal) {
 export function pastOf({ route, redraw }, scopeOf) {
   const chosen = route.params.get("period") ?? "";
   const scope = [route.section, route.name, route.params.get("applicationID")].join();
-  const cursor = {};
+  const shared = { cursor: {}, colours: new Map(), redraw };
   let period = readPeriod(chosen);
   let failure = "";
   const often = { maxAgeMs: period.step > SCRAPE_MS ? REFRESH_MAX_MS : SCRAPE_MS, cause: () => null };
-  const once = { maxAgeMs: Infinity, cause: () => period.range };
+  const seldom = { maxAgeMs: period.range ? 4 * period.step : Infinity, cause: () => period.range === "hour" && period.to };
   // Its value says whether the cluster has the add-on. A failed stream is not tried each second, because it may cost an ssh login.
   const charts = new Resource(async (signal, overview) => {
     if (!(await get("overview", { unit: "metrics.service", list: "units" }, signal)).units?.length) return false;
@@ -123,19 +127,22 @@ export function pastOf({ route, redraw }, scopeOf) {
     }
   }, often);
   const marks = new Resource((signal, overview) => loadMarks(scopeOf(overview), period, signal), often);
-  const within = () => ({ lines: LINES_MAX, sinceUsec: period.from * 1000, untilUsec: period.to * 1000 });
+  const oldestFirst = route.params.has("first");
+  const within = () => ({ lines: LINES_MAX, oldestFirst, sinceUsec: period.from * 1000, untilUsec: period.to * 1000 });
   const slow = new Resource((signal, overview) => {
     const pattern = `[0-9] ${backends(scopeOf(overview))} .* after `;
     return new Journal(PROXY, LINES_MAX, { ...within(), pattern }).read(signal);
-  }, once);
+  }, seldom);
   const journal = new Resource(async (signal, overview) => {
     const { application, machineID } = scopeOf(overview);
     /** @type {Overview} */
     const { units = [] } = await get("overview", { applicationID: application?.id, machineID, list: "units" }, signal);
     const lines = new Journal(application ? `${application.id}/` : "*@*", LINES_MAX, { ...within(), machineID });
-    const others = units.filter(({ name }) => name !== PROXY); // Its lines would crowd out all others.
+    // The charts know the units that have left since. The proxy's lines would crowd out all others.
+    const charted = latest?.value.charts.flatMap((chart) => chart.lines).filter(({ unit }) => unit) ?? [];
+    const others = [...units, ...charted].filter(({ name }) => name !== PROXY);
     return others.length > 0 ? lines.read(signal, others) : lines;
-  }, once);
+  }, seldom);
   return {
     resources: (/** @type {Overview} */ overview) =>
       (charts.value ? [charts, marks, ...(backends(scopeOf(overview)) ? [slow] : []), journal] : [charts]),
@@ -147,13 +154,13 @@ export function pastOf({ route, redraw }, scopeOf) {
         periodChoice(period),
         (failure || charts.error) && callout("warn", `Cannot load the charts: ${sentence(failure || charts.error)}`),
         shown && h("div.charts", { "aria-busy": !charts.value && "true" },
-          shown.charts.map((chart) => chartView(chart, { period: shown.period, marks: marks.value ?? [], cursor, redraw }))),
+          shown.charts.map((chart) => chartView(chart, { period: shown.period, marks: marks.value ?? [], ...shared }))),
         shown && shown.unread.length > 0 &&
           detail(`Requests may be missing: at times, the proxy on ${shown.unread.join(", ")} has not sent its counters.`),
-        card("Releases, failovers and problems", loaded(marks, (list) => markList(list, period))),
+        card("Releases, failovers and problems", loaded(marks, (list) => markList(list, period)), detail(marks.value && `${marks.value.length} in all`)),
         backends(scopeOf(overview)) &&
-          journalCard("Slow and failed requests", slow, "The proxies have logged none in this period."),
-        journalCard("Journal", journal, "No lines in this period."),
+          journalCard(route, "Slow and failed requests", slow, "The proxies have logged none in this period."),
+        journalCard(route, "Journal", journal, "No lines in this period."),
       ];
     },
   };

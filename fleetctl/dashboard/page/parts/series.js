@@ -47,7 +47,7 @@ function describe(scope, { from, to, step }) {
   const ofSites = [
     { title: "Requests", caption: "Per minute, at all proxies.", ...counted("proxy:fleet_requests:irate") },
     { title: "Failures", caption: "Responses with a status of 500 or more, per minute.", ...counted("proxy:fleet_failures:irate") },
-    { title: "Mean response time", caption: "A moving average over about 500 requests of each proxy.", scale: SCALES.time,
+    { title: "Mean response time", caption: "Of each proxy's last 500 requests or so: it lags.", scale: SCALES.time,
       query: over("max", `proxy:fleet_response_seconds:mean${sites}`) },
     { title: "Longest response time", caption: "The maximum since the proxies' last reload.", scale: SCALES.time,
       query: over("max", `proxy:fleet_response_seconds:max${sites}`) },
@@ -83,8 +83,9 @@ function describe(scope, { from, to, step }) {
 function lineOf({ metric: { unit, proxy, machine, machine_id: id }, values: pairs = [] }, { range, from, to }) {
   const values = new Map(pairs.flatMap(([at, text]) => (Number.isFinite(Number(text)) ? [[at * 1000, Number(text)]] : [])));
   return {
-    name: unit ?? proxy?.replace(".", ":") ?? machine ?? "",
-    href: unit ? href("units", unit) : id && href("machines", id, { period: range || `${from}-${to}` }),
+    name: unit ?? proxy ?? machine ?? "",
+    href: unit ? href("units", unit) : id && href("machines", id, { top: "charts", period: range || `${from}-${to}` }),
+    unit,
     values,
     peak: Math.max(...values.values()),
   };

@@ -56,6 +56,7 @@ export function machineScreen(context) {
   const loss = lossResource(machineID);
   const events = eventsResource({ machineID, last: 8, routine: "no" });
   const past = pastOf(context, () => ({ machineID }));
+  const isFromChart = route.params.get("top") === "charts";
   const above = h("a", { href: href("machines") }, "Machines");
   return {
     query: { machineID, list: ["machines", "units"], offset: route.params.get("offset") ?? "" },
@@ -75,14 +76,15 @@ export function machineScreen(context) {
           actions: session.allowChanges && machineChanges(machine),
         }),
         machineFacts(machine),
+        isFromChart && past.view(overview),
         h("div.columns", {},
           card("Capacity", [
             h("div.gauges", {}, gauges(machine, measured)),
             loaded(usage, () => [largestUnits(measured), dataSizes(measured)]),
           ]),
           machine.state !== "lost" && card("What if it is lost?", loaded(loss, (plan) => lossView(plan, machine)))),
-        past.view(overview),
         card("Units", [units.length > 0 ? unitTable(units) : empty("No units."), pager(route, units.length, matching)]),
+        !isFromChart && past.view(overview),
         eventsCard,
       ];
     },

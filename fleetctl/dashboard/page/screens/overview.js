@@ -43,7 +43,7 @@ function headline(overview) {
   return h("header.verdict", { "data-tone": tone },
     icon(tone),
     h("h1", { "aria-live": "polite" }, text),
-    overview.unitCount === 0 && command("fleetctl apply DIRECTORY"));
+    overview.unitCount === 0 ? command("fleetctl apply DIRECTORY") : h("a", { href: href("charts") }, "Charts of the last day"));
 }
 
 /**
