@@ -4,13 +4,17 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import tempfile
 import time
+from pathlib import Path
 from typing import Any
 
-import prometheus
+import debs
 import publishing
 from fleet import Cluster, install_names
-from lab import Host, wait_until
+from lab import Host, LabError, wait_until
+from testing import NotHere
 
 MARKUP = "<img src=x onerror=window.ran=1>"
 SERVER = f"""#!/usr/bin/python3 -u
@@ -68,9 +72,15 @@ for proxy, path in zip(itertools.cycle(sys.argv[1:]), itertools.cycle(["/", "/se
 
 def give_programs(*hosts: Host) -> None:
     """What "add --now" would install for the add-ons publish and metrics."""
-    for host in hosts:
-        publishing.prepare(host)
-        host.install(prometheus.programs() / "prometheus", "/usr/bin/prometheus")
+    try:
+        [package] = [file for file in debs.download(hosts[0], "prometheus") if file.name.startswith("prometheus_")]
+    except LabError as error:
+        raise NotHere(str(error)) from None
+    with tempfile.TemporaryDirectory() as files:
+        subprocess.run(["dpkg-deb", "-x", package, files], check=True)
+        for host in hosts:
+            publishing.prepare(host)
+            host.install(Path(files, "usr/bin/prometheus"), "/usr/bin/prometheus")
 
 
 class Shop:

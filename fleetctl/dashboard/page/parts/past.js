@@ -157,7 +157,8 @@ export function pastOf({ route, redraw }, scopeOf) {
           shown.charts.map((chart) => chartView(chart, { period: shown.period, marks: marks.value ?? [], ...shared }))),
         shown && shown.unread.length > 0 &&
           detail(`Requests may be missing: at times, the proxy on ${shown.unread.join(", ")} has not sent its counters.`),
-        card("Releases, failovers and problems", loaded(marks, (list) => markList(list, period)), detail(marks.value && `${marks.value.length} in all`)),
+        card("Releases, failovers and problems", loaded(marks, (list) => markList(list, period)),
+          detail(marks.value && `${marks.value.length} in all`)),
         backends(scopeOf(overview)) &&
           journalCard(route, "Slow and failed requests", slow, "The proxies have logged none in this period."),
         journalCard(route, "Journal", journal, "No lines in this period."),
