@@ -25,7 +25,7 @@ static const struct key {
     {.name = "File"},
     {"ForceRM", .option = "force-rm"},
     {"GroupAdd", "group-add", .needs_podman = true},
-    {.name = "ImageTag"},
+    {.name = "ImageTag"}, /* Without effect: a diff must not move the user's tags. */
     {"Label", "label", .has_words = true},
     {"Network", .option = "network"},
     {"PodmanArgs", .has_words = true, .needs_podman = true},
@@ -105,6 +105,8 @@ static int add_value(struct recipe *recipe, const struct key *key, const char *v
         _cleanup_(freep) char *directory = local_tree_directory_of(recipe->path),
                               *base = xasprintf("%s/", directory ?: "."), *whole = beside(base, path);
 
+        if (!streq(key->name, "Volume"))
+            strlist_take(&recipe->secret_files, xstrndup(whole, strcspn(whole, ",")));
         strlist_take(&recipe->options,
                      xasprintf("--%s=%.*s%s", key->option, (int)(path - value), value, whole));
     } else if (key->option != NULL) {
@@ -171,7 +173,6 @@ int build_file_read(const struct unit_file *file, const char *path, struct recip
 
     ret->path = xstrdup(path);
     ret->name = xstrndup(name, strlen(name) - strlen(quadlet_suffix(QUADLET_BUILD)));
-    quadlet_list(file, "Build", "ImageTag", &ret->tags);
     if (arch[0] != '\0')
         ret->platform =
             xasprintf("linux/%s%s%s", arch, variant[0] != '\0' ? "/" : "", local_file_name(variant));

@@ -162,8 +162,6 @@ static void list_options(const struct recipe *recipe, const struct build_options
                          struct strlist *ret)
 {
     strlist_take(ret, xasprintf("--platform=%s", options->platform));
-    for (size_t i = 0; i < recipe->tags.count; i++)
-        strlist_take(ret, xasprintf("--tag=%s", recipe->tags.items[i]));
     if (recipe->text != NULL || recipe->file != NULL)
         strlist_take(ret, xasprintf("--file=%s", recipe->file ?: "-"));
     if (options->pulls)

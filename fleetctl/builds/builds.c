@@ -140,7 +140,7 @@ static int read_cluster(const struct target *t)
 /* The caller owns the text. */
 static char *key_of(const struct recipe *recipe, const char *platform)
 {
-    const struct strlist *const lists[] = {&recipe->tags, &recipe->options, &recipe->environment};
+    const struct strlist *const lists[] = {&recipe->options, &recipe->environment};
     struct strbuf key = {0};
 
     strbuf_addf(&key, "%s\n%s\n%s\n", platform, recipe->context, recipe->file ?: recipe->text ?: "");
@@ -152,9 +152,10 @@ static char *key_of(const struct recipe *recipe, const char *platform)
 
 static int run_builder(const struct target *t, struct build *build, const char *platform)
 {
-    const struct build_options options = {
-        .platform = platform, .pulls = t->ctl->options.pull, .is_copy = t->ctl->options.as != NULL};
-    _cleanup_(strlist_done) struct strlist dotenvs = {0};
+    const struct build_options options = {.platform = platform,
+                                          .pulls = t->ctl->options.pull,
+                                          .is_copy = t->ctl->options.as != NULL || t->recipe->is_preview};
+    _cleanup_(strlist_done) struct strlist exposed = {0};
     int r = builder_choose(build, t->recipe, t->err);
 
     if (r < 0)
@@ -166,12 +167,12 @@ static int run_builder(const struct target *t, struct build *build, const char *
     r = builder_build(build, t->recipe, &options, t->err);
     if (r == 0)
         builder_prune(build, t->stored->value ?: "");
-    recipe_list_dotenvs(t->recipe, builder_is_podman(build), &dotenvs);
-    for (size_t i = 0; i < dotenvs.count; i++)
+    recipe_list_exposed(t->recipe, builder_is_podman(build), &exposed);
+    for (size_t i = 0; i < exposed.count; i++)
         print_once(t, true,
-                   xasprintf("the build can copy %s into the image, which every user of its machines can "
+                   xasprintf("the build can copy %s/%s into the image, which every user of its machines can "
                              "read: add %s to .dockerignore",
-                             dotenvs.items[i], local_file_name(dotenvs.items[i])));
+                             t->recipe->context, exposed.items[i], exposed.items[i]));
     return r;
 }
 
@@ -212,7 +213,8 @@ static int build_image(const struct target *t)
     int r = recipe_complete(t->recipe, t->err) ?: read_cluster(t);
 
     if (r == 0)
-        r = platform_choose(builds->machines, t->recipe, t->unit->file, t->name, &platform, t->err);
+        r = platform_choose(builds->machines, t->recipe, t->stored->file, t->unit->file, t->name, &platform,
+                            t->err);
     if (r < 0)
         return r;
     if (builds->has_failed)
@@ -260,6 +262,7 @@ static int read_build_file(struct local_file *unit, const char *name, struct rec
     _cleanup_(requirements_freep) struct requirements *requirements = requirements_new(unit->file, NULL);
     _cleanup_(freep) char *path = local_file_template_path(unit->path, name);
     _cleanup_(local_file_freep) struct local_file *local = NULL;
+    _cleanup_(strlist_done) struct strlist tags = {0};
     int r = dropin_files_read_quadlet(path, name, &local, err);
 
     if (r == -ENOENT)
@@ -272,14 +275,13 @@ static int read_build_file(struct local_file *unit, const char *name, struct rec
         strlist_add(&unit->companion_paths, local->directories.items[i]);
     if (requirements->released_by.count == 0)
         return build_file_read(local->file, path, ret, err) < 0 ? err_prefix(err, -EINVAL, "%s", name) : 0;
-    quadlet_list(local->file, "Build", "ImageTag", &ret->tags);
-    if (ret->tags.count == 0 || strchr(ret->tags.items[0], '/') == NULL ||
-        str_has_prefix(ret->tags.items[0], "localhost/"))
+    quadlet_list(local->file, "Build", "ImageTag", &tags);
+    if (tags.count == 0 || strchr(tags.items[0], '/') == NULL || str_has_prefix(tags.items[0], "localhost/"))
         return err_set(err, -EINVAL,
                        "a unit with ReleasedBy= is not built: name an image in a registry in ImageTag= of %s",
                        name);
     print_error("%s is not built, because %s has ReleasedBy=", name, unit->path);
-    set_image(unit->file, ret->tags.items[0]);
+    set_image(unit->file, tags.items[0]);
     return 1;
 }
 

@@ -53,11 +53,30 @@ static bool add_rule(struct unit_file *file, const struct requirements *r, const
     return true;
 }
 
-int platform_choose(const json_t *machines, const struct recipe *recipe, struct unit_file *file,
-                    const char *name, char **ret, struct err *err)
+/* The stored unit's architecture, if a machine with it still fits; otherwise NULL. The caller owns it. */
+static char *find_present(const json_t *machines, const struct requirements *r,
+                          const struct unit_file *stored)
+{
+    _cleanup_(requirements_freep) struct requirements *before =
+        stored != NULL ? requirements_new(stored, NULL) : NULL;
+    const struct requirements_metadata *rule = before != NULL ? find_rule(before) : NULL;
+
+    JSON_FOREACH (machine, machines) {
+        const char *value = ctl_api_text(json_object_get(machine, "metadata"), ARCH_KEY);
+
+        if (rule != NULL && strlist_has(&rule->values, value) && fits(r, machine))
+            return xstrdup(architecture_name(value));
+    }
+    return NULL;
+}
+
+int platform_choose(const json_t *machines, const struct recipe *recipe, const struct unit_file *stored,
+                    struct unit_file *file, const char *name, char **ret, struct err *err)
 {
     _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, name);
-    _cleanup_(freep) char *chosen = recipe->platform != NULL ? platform_architecture(recipe->platform) : NULL;
+    _cleanup_(freep) char *chosen = recipe->platform != NULL ? platform_architecture(recipe->platform)
+                                                             : find_present(machines, r, stored);
+    const bool is_given = chosen != NULL;
     _cleanup_(strlist_done) struct strlist values = {0}; /* A host's fleet.conf may spell it "x86_64". */
     const char *other = NULL, *key = recipe->path != NULL ? "Arch=" : "platform: linux/";
 
@@ -78,7 +97,7 @@ int platform_choose(const json_t *machines, const struct recipe *recipe, struct 
                        "no machine with Podman fits it, so its architecture is unknown: see fleetctl "
                        "list-machines, or write \"%s%s\"",
                        key, architecture_of_host());
-    if (other != NULL && recipe->platform == NULL)
+    if (other != NULL && !is_given)
         return err_set(err, -EINVAL,
                        "it fits machines with %s and with %s, and an image has one architecture: write "
                        "\"%s%s\", or \"%sarch=%s%s\"",
@@ -97,10 +116,10 @@ int platform_choose(const json_t *machines, const struct recipe *recipe, struct 
     return 0;
 }
 
-void platform_keep(struct unit_file *file, const struct unit_file *stored)
+void platform_keep(struct unit_file *file, const struct unit_file *source)
 {
     _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL),
-                                                      *before = requirements_new(stored, NULL);
+                                                      *before = requirements_new(source, NULL);
     const struct requirements_metadata *rule = find_rule(before);
 
     if (rule != NULL)

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "fleetctl/convert/passwords.h"
 #include "fleetctl/files/private_files.h"
 
 #define IGNORE_FILE_MAX ((size_t)1 << 20)
@@ -18,7 +19,8 @@
 #define BUILDER_VARIABLES                                                                              \
     "@(PATH|HOME|USER|SHELL|ENV|TMPDIR|GO*|LD_*|GCONV_*|BASH*|XDG_*|DBUS_*|SSH_*|SSL_*|GIT_*|DOCKER*|" \
     "BUILDX_*|BUILDKIT_*|BUILDAH_*|PODMAN_*|CONTAINER*|STORAGE_*|REGISTRY_AUTH_FILE|*_PROXY|*_proxy)"
-#define SECRET_VARIABLES "*@(TOKEN*|PASSW*|_PASS|_PAT|_AUTH|SECRET*|KEY*|CREDENTIAL*)"
+/* Except these, which are more than password_is_name() knows: a wrong guess does no harm here. */
+#define SECRET_VARIABLES "*@(TOKEN*|PASSW*|_PAT|_AUTH|_AUTH_CONFIG|SECRET*|KEY*|CREDENTIAL*)"
 
 void recipe_done(void *data)
 {
@@ -32,7 +34,7 @@ void recipe_done(void *data)
     free(recipe->platform);
     free(recipe->podman_key);
     free(recipe->unset_secret);
-    strlist_done(&recipe->tags);
+    strlist_done(&recipe->secret_files);
     strlist_done(&recipe->options);
     strlist_done(&recipe->environment);
     *recipe = (struct recipe){0};
@@ -46,17 +48,22 @@ bool recipe_is_url(const char *context)
 /* Whether the text has a URL with a password or a token. */
 static bool has_login(const char *text)
 {
-    const char *host = strstr(text, "://");
+    for (const char *at = text; (at = strstr(at, "://")) != NULL; at++) {
+        const char *host = at + strlen("://");
+        const bool is_ssh = at - text >= 3 && str_has_prefix(at - 3, "ssh");
 
-    return host != NULL && strstr(text, "ssh://") == NULL && host[3 + strcspn(host + 3, "/@")] == '@';
+        if (!is_ssh && host[strcspn(host, "/@")] == '@')
+            return true;
+    }
+    return false;
 }
 
 int recipe_add_argument(struct recipe *recipe, const char *name, const char *value, struct err *err)
 {
     const char *own = getenv(name);
-    const bool controls =
-        fnmatch(BUILDER_VARIABLES, name, FNM_EXTMATCH) == 0 &&
-        (fnmatch(SECRET_VARIABLES, name, FNM_EXTMATCH) != 0 || str_has_prefix(name, "GIT_CONFIG"));
+    const bool controls = fnmatch(BUILDER_VARIABLES, name, FNM_EXTMATCH) == 0 &&
+                          ((!password_is_name(name) && fnmatch(SECRET_VARIABLES, name, FNM_EXTMATCH) != 0) ||
+                           str_has_prefix(name, "GIT_CONFIG"));
 
     if (name[0] == '\0' || strchr(name, '=') != NULL)
         return err_set(err, -EINVAL, "a build argument has no valid name");
@@ -133,31 +140,41 @@ static void read_ignored(const struct recipe *recipe, bool is_podman, struct str
     }
 }
 
-/* For a name at the top of the context. The last pattern that matches decides. */
-static bool is_ignored(const struct strlist *patterns, const char *name)
+/* For a path within the context. The last pattern that matches decides. */
+static bool is_ignored(const struct strlist *patterns, const char *path)
 {
-    _cleanup_(freep) char *with_slash = xasprintf("%s/", name);
-
     for (size_t i = patterns->count; i-- > 0;) {
         const bool is_exception = patterns->items[i][0] == '!';
-        const char *pattern = patterns->items[i] + is_exception;
+        const char *start = patterns->items[i] + is_exception, *rest = path;
+        const bool has_any_depth = strstr(start, "**/") != NULL;
+        _cleanup_(freep) char *pattern = NULL;
 
-        while (pattern[0] == '/' || str_has_prefix(pattern, "./") || str_has_prefix(pattern, "**/"))
-            pattern = strchr(pattern, '/') + 1;
-        if (fnmatch(pattern, str_has_suffix(pattern, "/") ? with_slash : name, 0) == 0)
-            return !is_exception;
+        while (start[0] == '/' || str_has_prefix(start, "./") || str_has_prefix(start, "**/"))
+            start = strchr(start, '/') + 1;
+        pattern = xstrndup(start, strlen(start) - str_has_suffix(start, "/"));
+        for (; rest != NULL; rest = has_any_depth ? strchr(rest + 1, '/') : NULL)
+            if (fnmatch(pattern, rest + (rest[0] == '/'), FNM_PATHNAME | FNM_LEADING_DIR) == 0)
+                return !is_exception;
     }
     return false;
 }
 
-void recipe_list_dotenvs(const struct recipe *recipe, bool is_podman, struct strlist *ret)
+void recipe_list_exposed(const struct recipe *recipe, bool is_podman, struct strlist *ret)
 {
     _cleanup_(closedirp) DIR *dir = opendir(recipe->context);
+    _cleanup_(freep) char *context = realpath(recipe->context, NULL);
     _cleanup_(strlist_done) struct strlist patterns = {0};
 
     read_ignored(recipe, is_podman, &patterns);
     DIRECTORY_FOREACH (entry, dir)
         if (private_files_is_dotenv(entry->d_name) && !is_ignored(&patterns, entry->d_name))
-            strlist_take(ret, xasprintf("%s/%s", recipe->context, entry->d_name));
+            strlist_add(ret, entry->d_name);
+    for (size_t i = 0; i < recipe->secret_files.count && context != NULL; i++) {
+        _cleanup_(freep) char *real = realpath(recipe->secret_files.items[i], NULL);
+        const char *rest = real != NULL ? local_tree_below(real, context) : NULL;
+
+        if (rest != NULL && strlen(rest) > 1 && !is_ignored(&patterns, rest + 1))
+            strlist_add(ret, rest + 1);
+    }
     strlist_sort(ret);
 }

@@ -7,17 +7,18 @@
 
 /* All zero is an empty one. It owns its texts. Paths are relative to the working directory. */
 struct recipe {
-    char *name;         /* For people: "web". */
-    char *path;         /* Of the .build file; NULL: it is from a Compose file. */
-    char *context;      /* A directory or URL. */
-    char *file;         /* The Dockerfile; NULL: the context's own, or 'text'. */
-    char *text;         /* A Dockerfile that is in no file, or NULL. */
-    char *platform;     /* "linux/arm64"; NULL: that of the unit's machines. */
-    char *podman_key;   /* A key that Docker does not support, or NULL. */
-    char *unset_secret; /* A variable that the build needs, and that has no value; or NULL. */
-    struct strlist tags;
-    struct strlist options;     /* Every user of this computer can read these. */
-    struct strlist environment; /* NAME=VALUE, for the builder. */
+    char *name;                  /* For people: "web". */
+    char *path;                  /* Of the .build file; NULL: it is from a Compose file. */
+    char *context;               /* A directory or URL. */
+    char *file;                  /* The Dockerfile; NULL: the context's own, or 'text'. */
+    char *text;                  /* A Dockerfile that is in no file, or NULL. */
+    char *platform;              /* "linux/arm64"; NULL: that of the unit's machines. */
+    char *podman_key;            /* A key that Docker does not support, or NULL. */
+    char *unset_secret;          /* A variable that the build needs, and that has no value; or NULL. */
+    bool is_preview;             /* It is from a Compose file with --as. */
+    struct strlist secret_files; /* These must not get into the image. */
+    struct strlist options;      /* Every user of this computer can read these. */
+    struct strlist environment;  /* NAME=VALUE, for the builder. */
 };
 
 void recipe_done(void *recipe);
@@ -30,5 +31,6 @@ int recipe_add_argument(struct recipe *recipe, const char *name, const char *val
 /* Checks the context, and finds its Dockerfile. Fails with -EINVAL and a text. */
 int recipe_complete(struct recipe *recipe, struct err *err);
 
-/* Appends the paths of the files such as .env at the top of the context that the builder does not ignore. */
-void recipe_list_dotenvs(const struct recipe *recipe, bool is_podman, struct strlist *ret);
+/* Appends the secret files that the build can copy, and those such as .env at the top of the context. The
+ * paths are relative to the context. */
+void recipe_list_exposed(const struct recipe *recipe, bool is_podman, struct strlist *ret);

@@ -41,6 +41,15 @@ static const char *local_path(struct project *p, struct position at, const char 
     return recipe_is_url(path) ? path : project_path(p, project_locate(p, at, path));
 }
 
+/* 'path' is a result of local_path(). */
+static void check_inside(struct project *p, const char *path)
+{
+    _cleanup_(project_file_done) struct project_file file = {0};
+
+    p->read(path, 0, &file);
+    project_check_inside(p, path, &file);
+}
+
 static void add_text(const struct item *i)
 {
     add_option(i, node_text(i->p, i->node));
@@ -72,6 +81,8 @@ static void add_named_path(const struct item *i)
 
     if (path != NULL && str_has_prefix(path, "service:"))
         refuse(i, path);
+    else if (path != NULL)
+        check_inside(i->p, local_path(i->p, i->node->at, path));
     add_option(i, path != NULL && path[0] != '\0'
                       ? project_text(i->p, "%s=%s", name, local_path(i->p, i->node->at, path))
                       : name);
@@ -116,6 +127,7 @@ static void add_secret(const struct item *i)
     if (strpbrk(id, ",\"") != NULL || strpbrk(path, ",\"") != NULL)
         refuse(i, "a comma or quote in a secret's name or path");
     if (file != NULL) {
+        check_inside(p, path);
         add_option(i, project_text(p, "id=%s,src=%s", id, path));
     } else if (variable[0] == '\0') {
         project_fail(p, i->node->at,
@@ -159,7 +171,6 @@ static const struct key {
     {"secrets", "secret", add_secret},
     {"shm_size", "shm-size", add_text},
     {"ssh", "ssh", add_named_path},
-    {"tags", "tag", add_text},
     {"target", "target", add_text},
     {"ulimits", "ulimit", add_limit},
 };
@@ -172,9 +183,19 @@ static void add_key(struct project *p, struct recipe *recipe, struct node *node)
                 key->add(&(struct item){p, recipe, node, child, key->option});
             return;
         }
-    if (!matches_any(node->key, "context dockerfile dockerfile_inline x-*") &&
+    if (!matches_any(node->key, "context dockerfile dockerfile_inline tags x-*") &&
         (!matches_any(node->key, "privileged provenance sbom") || !streq(node_text(p, node), "false")))
         refuse(&(struct item){.p = p, .recipe = recipe, .node = node}, node->key);
+}
+
+static void list_secret_files(struct project *p, struct strlist *ret)
+{
+    NODE_FOREACH (definition, node_child(p->root, "secrets"))
+        NODE_FOREACH (file, node_child(definition, "file"))
+            strlist_add(ret, local_path(p, file->at, node_text(p, file)));
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        NODE_FOREACH (file, node_child(d->node, "env_file"))
+            strlist_add(ret, local_path(p, file->at, node_text(p, node_child(file, "path") ?: file)));
 }
 
 void build_add_recipe(struct draft *d, struct node *build, const char *context)
@@ -184,7 +205,7 @@ void build_add_recipe(struct draft *d, struct node *build, const char *context)
     struct node *map = build->kind == NODE_MAP ? build : NULL;
     const char *file = node_get_text(p, map, "dockerfile"),
                *text = node_get_text(p, map, "dockerfile_inline"),
-               *platform = node_get_text(p, d->node, "platform"), *image = node_get_text(p, d->node, "image");
+               *platform = node_get_text(p, d->node, "platform");
 
     recipe_done(recipe);
     recipe->name = xstrdup(d->node->key);
@@ -197,8 +218,11 @@ void build_add_recipe(struct draft *d, struct node *build, const char *context)
     if (file[0] != '\0' && text[0] != '\0')
         project_fail(p, build->at, "the build of %s has both dockerfile and dockerfile_inline: remove one",
                      recipe->name);
-    if (image[0] != '\0')
-        strlist_add(&recipe->tags, image);
+    if (node_child(map, "tags") != NULL)
+        draft_note(d, NOTE_REMARK, build->at,
+                   "the tags of the build are not set, because fleet pushes no image");
+    recipe->is_preview = p->preview != NULL;
+    list_secret_files(p, &recipe->secret_files);
     NODE_FOREACH (child, map)
         if (child->kind != NODE_NULL)
             add_key(p, recipe, child);

@@ -184,6 +184,47 @@ static void add_command(struct draft *d, struct node *build, const char *image, 
                command);
 }
 
+static bool builds_image(struct project *p, const struct node *service, const char *image)
+{
+    return image[0] != '\0' && node_child(service, "build") != NULL &&
+           node_child(service, "build")->kind != NODE_NULL &&
+           streq(image_short_name(p, node_text(p, node_child(service, "image"))), image_short_name(p, image));
+}
+
+/* Another service that builds the image, even if its profile is not active; NULL: there is none. */
+static const struct node *find_source(const struct draft *d, const char *image)
+{
+    NODE_FOREACH (other, node_child(d->project->root, "services"))
+        if (other != d->node && builds_image(d->project, other, image))
+            return other;
+    return NULL;
+}
+
+/* The builder would take an old image of that name, or a stranger's from Docker Hub. */
+static void check_bases(struct draft *d, const struct node *build)
+{
+    struct project *p = d->project;
+    struct name_set stages = {0};
+
+    for (char *text = project_keep(p, xstrdup(read_dockerfile(p, build)));
+         text != NULL && p->error == NULL;) {
+        _cleanup_(strlist_done) struct strlist words = {0};
+        const struct node *source;
+
+        take_instruction(&text, &words);
+        if (words.count < 2 || !is_harmless(words.items[0], "from"))
+            continue;
+        source = name_set_has(&stages, words.items[1]) ? NULL : find_source(d, words.items[1]);
+        if (source != NULL)
+            project_fail(p, build->at,
+                         "%s is built from the image of %s, but fleet builds each service alone: make both "
+                         "stages of one Dockerfile, and choose them with target",
+                         d->node->key, source->key);
+        name_set_add(&stages, words.items[words.count - 1]);
+    }
+    name_set_done(&stages);
+}
+
 static void add_build(struct draft *d, struct node *build, const char *image)
 {
     struct project *p = d->project;
@@ -195,10 +236,15 @@ static void add_build(struct draft *d, struct node *build, const char *image)
     else if (!is_released(d))
         build_add_recipe(d, build, recipe_is_url(given) ? given : project_path(p, path));
     else if (is_pushed(image))
-        draft_note(d, NOTE_REMARK, build->at, "%s is not built, because it has ReleasedBy", d->node->key);
+        draft_note(d, p->preview != NULL ? NOTE_WARNING : NOTE_REMARK, build->at,
+                   "%s is not built, because it has ReleasedBy: its image comes from the registry, not from "
+                   "these sources",
+                   d->node->key);
     else
         project_fail(p, build->at, "%s has ReleasedBy, so it is not built: add \"image: REGISTRY/NAME:TAG\"",
                      d->node->key);
+    if (p->recipes != NULL && !is_released(d))
+        check_bases(d, build);
     read_copied_settings(d, build, path);
     for (struct node *child = build->first; child != NULL; child = child->next) {
         child->is_used = true;
@@ -214,8 +260,7 @@ static const struct draft *find_builder(const struct draft *d, const char *image
     if (node_get(d->project, d->node, "build") != NULL)
         return d;
     NAME_MAP_FOREACH (struct draft, other, &d->project->services)
-        if (image[0] != '\0' && streq(node_get_text(d->project, other->node, "image"), image) &&
-            node_get(d->project, other->node, "build") != NULL && !is_released(other))
+        if (builds_image(d->project, other->node, image) && !is_released(other))
             return other;
     return NULL;
 }
@@ -347,11 +392,17 @@ const char *image_add(struct draft *d)
     struct node *build = node_get(p, d->node, "build");
     const char *image = node_get_text(p, d->node, "image");
     const struct draft *builder = find_builder(d, image);
+    const struct node *source =
+        p->recipes != NULL && builder == NULL && !is_released(d) ? find_source(d, image) : NULL;
 
     if (image[0] == '\0' && build == NULL)
         project_fail(p, d->node->at, "the service %s has no image", d->node->key);
     else if (image[0] == '/' || str_has_suffix(image, ":"))
         draft_note(d, NOTE_BLOCKER, d->node->at, "the image %s is incomplete: is a variable not set?", image);
+    else if (source != NULL && name_map_get(&p->services, source->key) == NULL)
+        project_fail(p, d->node->at,
+                     "%s builds the image of %s, but its profile is not active: copy its key build to %s",
+                     source->key, d->node->key, d->node->key);
     else if (build != NULL)
         add_build(d, build, image);
     if (d->image != NULL) {

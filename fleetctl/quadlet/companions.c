@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/builds/builds.h"
+#include "fleetctl/builds/platform.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/quadlet/local_names.h"
 #include "fleetctl/quadlet/pods.h"
@@ -174,6 +175,8 @@ static int add_pod(const struct reader *rd, const struct strlist *paths)
     }
     for (size_t i = 0; i < paths->count; i++) {
         r = r < 0 ? r : add_pod_file(rd, files[i]);
+        if (r == 0 && files[i]->image != NULL && quadlet_kind_of(rd->unit->path) == QUADLET_POD)
+            platform_keep(rd->unit->file, files[i]->file);
         local_file_free(files[i]);
     }
     return r;

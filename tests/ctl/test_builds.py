@@ -37,7 +37,7 @@ def test_a_build_file_becomes_the_command(b: Bench) -> None:
             "SetWorkingDirectory=file\nFile=src/Containerfile": ["<d/src/.>"],
             "SetWorkingDirectory=unit\nFile=src/Containerfile": ["<--file=d/src/Containerfile><d/.>"],
             "File=Containerfile": ["<--file=d/src/Containerfile><d/src>"],
-            'BuildArg="A=x y" GIT_TOKEN=t': ["<--build-arg=A><--build-arg=GIT_TOKEN>", "\nA=x y\n", "\nGIT_TOKEN=t\n"],
+            'BuildArg="A=x y" GIT_TOKEN=t GIT_PW=p': ["=A><--build-arg=GIT_TOKEN><--build-arg=GIT_PW>", "\nA=x y\n", "\nGIT_TOKEN=t\n"],
             "BuildArg=LD_AUDIT=a UNSET": ["<--build-arg=LD_AUDIT=a><d/src>"],
             "Label=a=1\nLabel=\nLabel=b=2\nTLSVerify=no": ["Containerfile><--label=b=2><--tls-verify=false>"],
             "Secret=id=a,src=token": ["/d/token>"]}.items():
@@ -49,7 +49,7 @@ def test_what_cannot_be_built_is_refused_before_the_builder_runs(b: Bench) -> No
     for lines, why in {"GlobalArgs=--root=/a": "cannot pass GlobalArgs=", "[Service]\nExecStartPre=make": "ExecStartPre=",
                        "File=%h/a": "specifier", "Network=a.network": "only on the cluster", "File=absent": "cannot read",
                        "SetWorkingDirectory=": "no context", "SetWorkingDirectory=https://hush@example.org/a": "a login",
-                       "BuildArg=HTTP_PROXY=http://a:hush@proxy": "has a password"}.items():
+                       "BuildArg=GOPROXY=http://one,http://a:hush@proxy": "has a password"}.items():
         given(b, {"web.container": CONTAINER, "web.build": f"{BUILD}{lines}\n"})
         said = refused(b, why)
         assert "<build>" not in said and "hush" not in said, said
@@ -87,3 +87,36 @@ def test_a_released_container_is_not_built(b: Bench) -> None:
     given(b, {"web.container": container, "web.build": BUILD + "ImageTag=example.org/web:1\n"})
     b.expect(["apply", "--no-block", "d"], 0, None, ["is not built"])
     assert "Image=example.org/web:1" in sent(b)["web.service"][1]
+
+
+def composed(b: Bench, build: str, *parts: str, more: str = "", ignored: str = "") -> str:
+    given(b, {"compose.yaml": f"name: shop\nservices:\n  web:\n    image: acme/app\n    build: {{context: src, {build}}}\n{more}\n"
+                              "secrets: {a: {file: src/keys/a}, b: {environment: TOKEN}, c: {environment: UNSET}}\n",
+              ".env": "TOKEN=hush\nA='a $b'\n", "src/keys/a": "", "src/.dockerignore": ignored})
+    return refused(b, *parts, builder="docker", source="d/compose.yaml")
+
+
+def test_a_compose_build_becomes_the_command(b: Bench) -> None:
+    for build, parts in {
+            "target: app, no_cache: true, pull: false": ["<--target=app><--no-cache><d/src>", "compose.yaml:"],
+            "args: [A, UNSET]": ["<--build-arg=A><d/src>", "\nA=a $b\n"],
+            "dockerfile_inline: FROM scratch": ["<--file=->", "FROM scratch"],
+            "secrets: [a, {source: b, target: npm}]": ["=id=a,src=d/src/keys/a><--secret=id=npm,env=", "SECRET_1=hush"],
+            "ssh: [default], extra_hosts: [a=10.0.0.1]": ["<--ssh=default><--add-host=a:10.0.0.1>"],
+            "additional_contexts: {up: ..}": ["<--build-context=up=d/..>", "outside of the project"],
+            "ulimits: {nofile: {soft: 1, hard: 2}}, labels: {a: b}": ["<--ulimit=nofile=1:2><--label=a=b>"]}.items():
+        assert "acme/app" not in composed(b, build, *parts)
+    for ignored, warns in {"": True, "keys/": False, "**/a": False, "a": True}.items():
+        assert ("add keys/a to .dockerignore" in composed(b, "", "<build>", ignored=ignored)) == warns, ignored
+    composed(b, "", "another build has failed", more="  worker: {image: 'docker.io/acme/app:latest'}")
+
+
+def test_a_compose_build_is_refused_with_its_line(b: Bench) -> None:
+    for build, more, why in [
+            ("cache_to: [a]", "", "compose.yaml:5"), ("privileged: true", "", "cannot pass privileged"),
+            ("platforms: [linux/amd64, linux/arm64]", "", '"platform: linux/amd64"'), ("secrets: [c]", "", "UNSET"),
+            ("additional_contexts: {a: 'service:b'}", "", "cannot pass service:b"),
+            ("", "    profiles: [dev]\n  worker: {image: acme/app}", "profile is not active"),
+            ("", "  worker: {build: {dockerfile_inline: FROM acme/app}}", "built from the image of web"),
+            ("", "  worker: {build: src, x-fleet: {ReleasedBy: ci}}", "image: REGISTRY")]:
+        assert "<build>" not in composed(b, build, why, more=more)

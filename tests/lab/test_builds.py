@@ -12,6 +12,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import debs
+from compose_project import Project
 from containers import ARCHITECTURE, Image, give_podman, inside, podman, write_quadlet
 from docker import give_docker
 from fleet import Cluster
@@ -169,7 +170,8 @@ def check_platforms(site: Site) -> None:
     set_metadata(site.caller, "arch", FOREIGN)
     site.ctl("diff")  # That machine does not fit.
     set_metadata(site.caller, "role", "server")
-    has(site.ctl("apply", code=1), "an image has one architecture", "Arch=")
+    site.ctl("diff")
+    has(site.ctl("apply", "--as=new", code=1), "an image has one architecture", "Arch=")
     site.build_file(f"Arch={ARCHITECTURE}")
     site.ctl("apply")
     has(cluster.ctl(site.caller, "cat", site.unit).stdout, f"MachineMetadata=arch={ARCHITECTURE}")
@@ -205,6 +207,24 @@ def check_pod(site: Site) -> None:
         assert site.ctl("apply", "--as=pr").count("Building ") == 1 and site.page() == text
     site.ctl("diff", "--as=pr", "--no-build")
     site.ctl("diff", "--as=pr")
+    has(site.cluster.ctl(site.caller, "cat", "pr-all-pod.service").stdout, f"arch={ARCHITECTURE}")
+
+
+def check_compose(cluster: Cluster, base: str, builder: str) -> None:
+    """Only the services of a changed image restart."""
+    keys = {"x-fleet": {"UpdateWatchSec": "100ms", "MachineMetadata": "role=server"}}
+    build = {"network": "host", "secrets": ["token"], "args": ["TEXT"], "dockerfile_inline": (
+        f"FROM {base}\nARG TEXT\nRUN --mount=type=secret,id=token grep -q cret /run/secrets/token && echo $$TEXT >/page")}
+    project = Project(cluster, builder, {"web": {"build": build, "image": "shop", **keys}, "db": {"image": base, **keys},
+                                         "worker": {"image": "shop:latest", **keys}}, secrets={"token": {"environment": "TOKEN"}})
+    apply = f"TOKEN=s3cret FLEETCTL_BUILDER={builder} fleetctl apply compose.yaml"
+    project.run(f"TEXT=one {apply}", 0, "Built web; sent")
+    before = project.containers()
+    project.run(f"TEXT=one {apply} && fleetctl verify compose.yaml && fleetctl apply --no-build compose.yaml", 0, "unchanged")
+    assert project.containers() == before
+    project.run(f"TEXT='a $b' {apply}")
+    assert {name for name, now in project.containers().items() if now != before[name]} == {"web", "worker"}
+    assert inside(cluster.hosts[1], f"{builder}-worker.service", "cat /page") == "a $b"
 
 
 def use_containerd(host: Host) -> None:
@@ -237,6 +257,7 @@ def test_podman_builds(cluster: Cluster) -> None:
     for check in (check_releases, check_failures, check_platforms, check_restore):
         check(site)
     check_pod(Site(cluster, site.base, "podman", "app", 1))
+    check_compose(cluster, site.base, "podman")
 
 
 @lab_test(tier="long", hosts=2, deadline_s=900)
@@ -245,6 +266,7 @@ def test_docker_builds(cluster: Cluster) -> None:
     check_releases(site)
     check_failures(site)
     has(site.ctl("apply", code=1, environment="DOCKER_HOST=unix:///root/absent.sock"), "absent.sock")
+    check_compose(cluster, site.base, "docker")
     use_containerd(site.caller)
     check_releases(Site(cluster, site.base, "docker", "next"))
 
