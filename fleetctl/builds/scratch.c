@@ -72,3 +72,23 @@ int scratch_wait(pid_t pid)
         return STATUS_NOT_STARTED;
     return WIFEXITED(status) ? WEXITSTATUS(status) : STATUS_SIGNAL + WTERMSIG(status);
 }
+
+void scratch_remove_at_end(const char *path)
+{
+    sigset_t all, old;
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &old);
+    if (fork() == 0) {
+        dup2(ends[0], STDIN_FILENO);
+        closefrom(STDERR_FILENO + 1);
+        if (read(STDIN_FILENO, &(char){0}, 1) == 0 && access(path, F_OK) == 0)
+            execlp("rm", "rm", "-rf", "--", path, NULL);
+        _exit(EXIT_SUCCESS);
+    }
+    sigprocmask(SIG_SETMASK, &old, NULL);
+    close(ends[0]); /* The other end closes with fleetctl. */
+}

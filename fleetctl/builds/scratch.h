@@ -18,3 +18,6 @@ pid_t scratch_start(const char *const *argv, const struct strlist *environment, 
 
 /* Takes a result of scratch_start(). Returns the exit status as a shell would. */
 int scratch_wait(pid_t pid);
+
+/* Starts a process that removes the directory when fleetctl has ended, in whatever way. */
+void scratch_remove_at_end(const char *path);

@@ -8,6 +8,7 @@
 
 #include "base/utf8.h"
 #include "fleetctl/builds/builds.h"
+#include "fleetctl/builds/scratch.h"
 #include "fleetctl/changes/apply_as.h"
 #include "fleetctl/changes/checkout.h"
 #include "fleetctl/client/ssh.h"
@@ -104,6 +105,8 @@ static int read_units(struct compose *c, struct apply_files *files)
     int r;
 
     umask(mask);
+    if (name_map_count(p->recipes) > 0) /* Builds take long, and are often interrupted. */
+        scratch_remove_at_end(p->output);
     r = is_written ? apply_files_read(files, c->ctl, &(struct strlist){.items = &directory, .count = 1})
                    : -EIO;
     c->ctl->options.as = as;

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import signal
 from collections.abc import Mapping, Sequence
 
 from bench import Bench
@@ -98,13 +99,13 @@ def composed(b: Bench, build: str, *parts: str, more: str = "", ignored: str = "
 
 def test_a_compose_build_becomes_the_command(b: Bench) -> None:
     for build, parts in {
-            "target: app, no_cache: true, pull: false": ["<--target=app><--no-cache><d/src>", "compose.yaml:"],
+            "target: app, no_cache: true, pull: false": ["<--no-cache><--target=app><d/src>", "line 3: service web"],
             "args: [A, UNSET]": ["<--build-arg=A><d/src>", "\nA=a $b\n"],
             "dockerfile_inline: FROM scratch": ["<--file=->", "FROM scratch"],
             "secrets: [a, {source: b, target: npm}]": ["=id=a,src=d/src/keys/a><--secret=id=npm,env=", "SECRET_1=hush"],
-            "ssh: [default], extra_hosts: [a=10.0.0.1]": ["<--ssh=default><--add-host=a:10.0.0.1>"],
+            "ssh: [default], extra_hosts: [a=10.0.0.1]": ["<--add-host=a:10.0.0.1><--ssh=default>"],
             "additional_contexts: {up: ..}": ["<--build-context=up=d/..>", "outside of the project"],
-            "ulimits: {nofile: {soft: 1, hard: 2}}, labels: {a: b}": ["<--ulimit=nofile=1:2><--label=a=b>"]}.items():
+            "ulimits: {nofile: {soft: 1, hard: 2}}, labels: {a: b}": ["<--label=a=b><--ulimit=nofile=1:2>"]}.items():
         assert "acme/app" not in composed(b, build, *parts)
     for ignored, warns in {"": True, "keys/": False, "**/a": False, "a": True}.items():
         assert ("add keys/a to .dockerignore" in composed(b, "", "<build>", ignored=ignored)) == warns, ignored
@@ -113,10 +114,18 @@ def test_a_compose_build_becomes_the_command(b: Bench) -> None:
 
 def test_a_compose_build_is_refused_with_its_line(b: Bench) -> None:
     for build, more, why in [
-            ("cache_to: [a]", "", "compose.yaml:5"), ("privileged: true", "", "cannot pass privileged"),
+            ("cache_to: [a]", "", "compose.yaml: line 5"), ("privileged: true", "", "cannot pass privileged"),
             ("platforms: [linux/amd64, linux/arm64]", "", '"platform: linux/amd64"'), ("secrets: [c]", "", "UNSET"),
             ("additional_contexts: {a: 'service:b'}", "", "cannot pass service:b"),
             ("", "    profiles: [dev]\n  worker: {image: acme/app}", "profile is not active"),
             ("", "  worker: {build: {dockerfile_inline: FROM acme/app}}", "built from the image of web"),
             ("", "  worker: {build: src, x-fleet: {ReleasedBy: ci}}", "image: REGISTRY")]:
         assert "<build>" not in composed(b, build, why, more=more)
+
+
+def test_an_interrupted_build_leaves_no_directory(b: Bench) -> None:
+    given(b, {"compose.yaml": "name: shop\nservices: {web: {build: src}}\n", "tmp/kept": "",
+              "bin/docker": "#!/bin/sh\nls $TMPDIR; kill -TERM $PPID; exec sleep 100\n"})
+    b.expect(["apply", "d/compose.yaml"], -signal.SIGTERM, "", ["fleet-compose-"],
+             env={"FLEETCTL_BUILDER": "d/bin/docker", "TMPDIR": f"{b.folder}/d/tmp"})
+    assert os.listdir(f"{b.folder}/d/tmp") == ["kept"]
