@@ -24,6 +24,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/record.c fleetctl/compose/record.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \
+	fleetctl/compose/volumes.c fleetctl/compose/volumes.h \
 	fleetctl/convert/build.c fleetctl/convert/build.h \
 	fleetctl/convert/caddy.c fleetctl/convert/caddy.h \
 	fleetctl/convert/checksum.c fleetctl/convert/checksum.h \

@@ -9,6 +9,7 @@
 #include "base/name_set.h"
 #include "fleetctl/applications/arguments.h"
 #include "fleetctl/applications/report.h"
+#include "fleetctl/compose/application.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
@@ -120,6 +121,8 @@ static void plan_application(struct ctl *ctl, const json_t *application, const j
 {
     const char *verb = ctl->options.dry_run ? "Would" : "Will", *unit;
     const json_t *list = json_object_get(application, "data");
+    const char *suffix = compose_suffix_of(ctl_api_text(application, "directory"));
+    const bool is_preview = suffix != NULL && strchr(suffix + 1, '/') != NULL;
     json_t *value;
 
     json_object_foreach (json_object_get(application, "units"), unit, value)
@@ -127,6 +130,9 @@ static void plan_application(struct ctl *ctl, const json_t *application, const j
     JSON_FOREACH (data, list) {
         _cleanup_(freep) char *what = state_describe_data(ctl_api_text(data, "name"));
 
+        if (is_preview) /* Its directory has the names of its project and of itself, so no other application
+                           has had it. */
+            json_object_del(data, "unitDestroyed");
         mark(data, may_delete(data) && application_may_clean(list, data));
         if (find_marked(list, data) == data)
             print_line("%s delete %s on %s", verb, what, ctl_api_text(data, "hostname"));

@@ -31,6 +31,8 @@ static const char *name_service(struct draft *d, const char *text)
         text = project_text(p, "%.*s%s%s", (int)(found - text), text, path,
                             found + strlen(line) + strspn(found + strlen(line), DIGITS));
     text = replace(p, text, path, where);
+    text = replace(p, text, project_text(p, "WARNING: unit %s.service on ", stem),
+                   project_text(p, "WARNING: %s on ", where));
     text = replace(p, text, project_text(p, "WARNING: %s.service: ", stem),
                    project_text(p, "WARNING: %s: ", where));
     text = replace(p, text, project_text(p, ": unit %s.service: ", stem), project_text(p, ": %s: ", where));
@@ -82,6 +84,8 @@ char *compose_reword(const char *message, void *project)
         {"in HostName=", "in hostname"},
         {"with the unit", "to the machines"},
         {" files/", " ./"},
+        {"add Volume=", "add to volumes "},
+        {"or Tmpfs=", "or to tmpfs "},
         {"fleetctl set-credential and LoadCredential=", "the key secrets"},
         {"add %i to its name, or ", "add "},
     };

@@ -17,6 +17,7 @@
 #include "fleetctl/compose/guards.h"
 #include "fleetctl/compose/keep.h"
 #include "fleetctl/compose/messages.h"
+#include "fleetctl/compose/volumes.h"
 #include "fleetctl/convert/load.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
@@ -92,6 +93,7 @@ static bool convert(struct compose *c, const char *path)
     NAME_SET_FOREACH (blocker, &p->blockers)
         print_error("Error: %s", blocker->name);
     compose_credentials_find(c);
+    compose_keep_volumes(c);
     return name_set_count(&p->blockers) == 0 && !c->is_refused && c->result == 0;
 }
 

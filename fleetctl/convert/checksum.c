@@ -6,6 +6,7 @@
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/mounts.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/route.h"
 #include "units/files/manifest.h"
 
 /* These count by their results, or have no effect on a unit. */
@@ -85,6 +86,15 @@ static void add_mounts(struct draft *d)
     name_map_done(&mounts, NULL);
 }
 
+/* The labels of another service, or the old proxy's files, may define a route's protections. */
+static void add_routes(struct draft *d)
+{
+    NAME_MAP_FOREACH (struct route, route, &d->routes)
+        for (size_t i = 0; i < route->guard_count; i++)
+            draft_add_input(d, project_text(d->project, "route/%s%s", route->host, route->path),
+                            strchr(route->guards[i], '=') + 1);
+}
+
 void checksum_compute(struct draft *d)
 {
     struct project *p = d->project;
@@ -96,6 +106,7 @@ void checksum_compute(struct draft *d)
         return;
     add_keys(d, "", d->node);
     add_mounts(d);
+    add_routes(d);
     NODE_FOREACH (network, networks)
         add_definition(d, "networks", network->key);
     if (networks == NULL)

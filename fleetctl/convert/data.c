@@ -171,6 +171,14 @@ void data_share_volume(struct draft *d, const struct mount *m)
 
 void data_add_named(struct draft *d, const struct mount *m, struct node *definition)
 {
+    struct project *p = d->project;
+    struct draft *volume = use_data(d, m);
+    const char *name = node_get_text(p, definition, "name"),
+               *prefix = project_text(p, "systemd-%s-", p->name);
+
+    /* A renamed volume that has Podman's former name keeps its file, so its service need not restart. */
+    if (p->is_direct && volume->name == NULL && str_has_prefix(name, prefix))
+        volume->name = project_name(p, "volume", name + strlen(prefix));
     add_volume(d, m)->node = definition;
 }
 
@@ -569,6 +577,11 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
                    m->source);
     if (path[0] == '\0' || matches_any(path, COMMON_PATHS " " PUBLIC_PATHS))
         return;
+    /* Podman would fail only after the previous revision has stopped. A new directory, as in Docker, could
+     * hide that a disk is not mounted. */
+    if (d->project->is_direct)
+        draft_add(d, m->at, IN_FLEET, "ExecPrepare",
+                  project_text(d->project, "+/bin/ls -d %s", draft_quote(d, m->source)));
     if (draft_fleet_key(d, "MachineID") == NULL)
         draft_note(d, NOTE_WARNING, m->at,
                    "%s is not copied, and must exist on the unit's machine: add MachineID= for the machine "

@@ -22,6 +22,9 @@ void fleet_keys_check(struct draft *d)
         else if (key->kind == NODE_MAP)
             project_fail(p, key->at, "%s of %s needs a value or a list, not a mapping", key->key,
                          d->node->key);
+        else if (matches_any(key->key, "Exec* May* AddOn OverrideHostUnit ProxyRules RequiresProgram"))
+            draft_note(d, NOTE_WARNING, key->at,
+                       "%s acts outside of the container: keep that only if you trust the file", key->key);
     }
 }
 

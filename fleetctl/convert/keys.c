@@ -424,15 +424,14 @@ void keys_convert_volume(struct draft *d)
     }
     if (source != NULL)
         data_check_sharers(d, &(struct mount){.at = d->node->at, .source = d->node->key}, source);
-    if (d->node != NULL && name[0] != '\0') {
+    if (d->node != NULL && name[0] != '\0' &&
+        !(p->is_direct && streq(name, project_text(p, "systemd-%s", d->name)))) {
         /* The import refuses a volume that has files on the machine. */
         const bool is_own =
             source != NULL && docker_has_mount(d->peer, project_real_path(p, source) ?: source);
-        const bool is_generated =
-            p->is_direct && str_has_prefix(name, project_text(p, "systemd-%s-", p->name));
 
-        draft_add_text(d, d->node->at, "VolumeName", is_generated ? name : project_prefixed(p, name));
-        if (!streq(name, default_name) && p->preview == NULL && !is_generated)
+        draft_add_text(d, d->node->at, "VolumeName", project_prefixed(p, name));
+        if (!streq(name, default_name) && p->preview == NULL)
             draft_note(d, is_own ? NOTE_COMMENT : NOTE_WARNING, d->node->at,
                        "the volume name %s gives the container the data of any application with such a "
                        "volume: keep VolumeName= only if that is meant",

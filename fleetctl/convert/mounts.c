@@ -382,6 +382,8 @@ void mounts_add_volume(struct draft *d, struct node *item)
             "%s has no files here, and unlike in Docker, it does not get those of the image: if it needs "
             "them, remove driver_opts, and convert again",
             m.source);
+    if (streq(type, "tmpfs"))
+        draft_add_input(d, "tmpfs", m.target);
     if (m.target[0] != '/')
         project_fail(p, m.at, "expected a volume as SOURCE:/PATH, with an absolute path in the container");
     else if (streq(type, "tmpfs"))

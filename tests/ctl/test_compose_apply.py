@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 
 from bench import Bench
-from test_convert import convert, has
+from test_convert import GUIDE, convert, has
 
 SHOP = """\
 name: shop
@@ -66,6 +66,25 @@ def test_compose_units_depend_on_no_editor_or_computer(b: Bench) -> None:
         assert run(b, "diff", SHOP, FILES | files, "job 7")[1] == units, files
 
 
+def test_compose_checksum_sees_edits_outside_of_the_service(b: Bench) -> None:
+    text = """services:
+  web: {image: web, expose: [80], volumes: [{type: tmpfs, target: /data}], configs: [page], env_file: web.env,
+        labels: ["traefik.http.routers.a.rule=Host(`a.test`)", traefik.http.routers.a.middlewares=office]}
+  proxy: {image: traefik, labels: [traefik.http.middlewares.office.ipallowlist.sourcerange=192.0.2.1]}
+configs: {page: {content: one}}
+"""
+    edits = (("", ""), ("192.0.2.1", "192.0.2.2"), ("tmpfs", "volume"), ("one", "two"), ("web.env", "other.env"))
+    files = {"web.env": "A=1", "other.env": "A=2"}
+    assert len({re.findall("X-ComposeChecksum=.*", run(b, "diff", text.replace(*edit), files)[1])[0] for edit in edits}) == 5
+
+
+def test_compose_file_of_the_guide_is_valid(b: Bench) -> None:
+    [text] = re.findall(r"```yaml\n(.*?)```", GUIDE.with_name("compose-apply.md").read_text(), re.S)
+    code, _, err = run(b, f"--endpoint=unix://{b.folder}/none verify --fatal-warnings", text,
+                       FILES | {"Dockerfile": "FROM scratch", ".dockerignore": ".env"})
+    assert code == 0, err
+
+
 def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
     for key, why in (("user: ${WHO}", "the variable WHO is not set"), ("command: run $WHAT", "${WHAT:-DEFAULT}"),
                      ("environment: {DB_USER: $WHO}", "service web: DB_USER has no value"),
@@ -101,6 +120,7 @@ def test_compose_preview_has_its_own_names(b: Bench) -> None:
 
 
 def test_convert_reads_x_fleet(b: Bench) -> None:
+    assert "outside of the container" in convert(b, "services: {web: {image: web, x-fleet: {ExecPrepare: /bin/true}}}")[1]
     text = "services: {web: {image: web, ports: ['81:80'], depends_on: [db]%s}, db: {image: redis}}"
     assert (convert(b, text % ", x-fleet: {Publish: 'https://a.test'}")[0]
             == convert(b, text % "", options=["--publish=web=https://a.test"])[0])

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any Compose file. Behind "@@" comes the text of the override file and all other YAML files if it begins
  * with "services:", or else of the remaining files. No result leaves its directory, and none has an option
- * that runs a command on the host. No printed command has a second line. */
+ * that runs a command on the host without a warning. No printed command has a second line. */
 #include <config.h>
 
 #include <assert.h>
@@ -31,7 +31,7 @@ static int read_input(const char *path, size_t size_max, struct project_file *re
     return 0;
 }
 
-static void check_file(const char *path, const struct strbuf *text)
+static void check_file(const char *path, const struct strbuf *text, bool has_warning)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     int r;
@@ -45,7 +45,8 @@ static void check_file(const char *path, const struct strbuf *text)
         return;
     UNIT_OPTION_FOREACH (option, file, NULL, NULL) {
         assert(matches_any(option->section, "Unit Container Volume Service X-Fleet"));
-        assert(!matches_any(option->name, "Exec?*") && strchr(option->value, '\n') == NULL);
+        assert(!matches_any(option->name, "Exec?*") || (has_warning && streq(option->section, "X-Fleet")));
+        assert(strchr(option->value, '\n') == NULL);
     }
 }
 
@@ -74,7 +75,7 @@ static void convert(const uint8_t *data, size_t size, bool is_direct)
         assert(strpbrk(p.commands.items[i], "\r\n\x1b") == NULL);
     if (p.error == NULL)
         NAME_MAP_FOREACH (struct project_file, file, &p.files)
-            check_file(name_map_name(file), &file->content);
+            check_file(name_map_name(file), &file->content, name_set_count(&p.warnings) > 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

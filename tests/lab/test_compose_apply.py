@@ -105,6 +105,8 @@ def check_refusals(project: Project) -> None:
     for services in ({"web": web, "pg": db}, {"web": web | {"scale": 2}, "db": db}, {"web": web, "db": db | {"profiles": ["x"]}}):
         project.file = good | {"services": services}
         project.run(f"{APPLY} --force", 1, "use --prune")
+    project.file = good | {"volumes": good["volumes"] | {"data": {"driver_opts": {"type": "tmpfs", "device": "tmpfs"}}}}
+    project.run(APPLY, 1, "other driver_opts")
     project.file = good | {"name": "store"}
     project.run(APPLY, 1, 'write "name: edits"')
     project.run(f"mkdir sub; mv compose.yaml sub; cd sub; DB_PASSWORD=s3cret-one {APPLY}", 1, 'write "name: edits"')
@@ -130,6 +132,7 @@ def test_no_edit_loses_data_without_the_users_word(cluster: Cluster) -> None:
     project.run("fleetctl rollback edits-db")
     project.run(APPLY, 1, "name: systemd-edits-data")
     project.file["volumes"]["other"] = {"name": "systemd-edits-data"}
+    assert "WARNING" not in project.apply()
     services["pg"] = services.pop("db")
     project.apply("--prune", starts="pg")
     assert project.containers()["pg"].markers == first["db"].markers
@@ -140,6 +143,11 @@ def test_no_edit_loses_data_without_the_users_word(cluster: Cluster) -> None:
     project.write("prod.yaml", "services: {web: {environment: {MODE: prod}}}")
     project.run(f"{APPLY} prod.yaml && fleetctl exec edits-web cat /www/index.html", 0, "newer")
     project.run(APPLY, 1, "it was applied with prod.yaml")
+
+    running = project.containers()
+    services["pg"]["volumes"].append("/srv/absent:/more:ro")
+    project.run(f"{APPLY} prod.yaml", 1, "/srv/absent': No such file")
+    assert project.containers() == running
 
 
 @lab_test(tier="long", hosts=1, deadline_s=900)
@@ -167,7 +175,8 @@ def test_a_preview_is_apart_and_leaves_nothing(cluster: Cluster) -> None:
     project.run("fleetctl exec pr-12-site-db sh -c '! test -e /data/marker && echo preview >/www/index.html'")
     project.run("fleetctl exec pr-12-site-web wget -qO- db:8080", 0, "preview")
     web["environment"]["DATABASE"] = web["environment"].pop("URL")
-    project.run(preview)
+    del project.file["services"]["db"]
+    project.run(f"{preview} --prune")
     project.run("fleetctl destroy --purge pr-12/")
     wait_until(inventory, 30, "the preview to be gone", accept=lambda now: now == before)
     assert project.containers() == original

@@ -248,13 +248,13 @@ def test_an_imported_application_changes_to_its_compose_file(cluster: Cluster) -
     keys = {"image": image, "environment": {"PASSWORD": "${PASSWORD}"}, "x-fleet": {"UpdateWatchSec": "100ms"}}
     old.write("/root/wiki/.env", "PASSWORD=s3cret-one\n")
     compose_up(old, "wiki", {"web": keys, "db": keys | {"volumes": ["data:/data", "./pages:/pages"]}}, volumes={"data": {}})
-    name = docker(old, "exec", "wiki-db-1", "sh", "-c", "hostname | tee /own/a /data/a /pages/a")
+    name = docker(old, "exec", "wiki-db-1", "sh", "-c", "hostname | tee /own/a /data/a /pages/a; chown 33 /pages")
     move(old, registry, "wiki")
     apply = "fleetctl apply wiki/compose.yaml"
     assert "use --force once" in shell(old, apply, 1)
     shell(old, "sed s,:/data,:/srv, wiki/compose.yaml >wiki/b.yaml")
     assert "no longer writes" in shell(old, "fleetctl apply --force wiki/b.yaml", 1)
-    shell(old, f"rm wiki/.env; {apply} --force")
+    assert "podman volume rm" not in shell(old, f"rm wiki/.env; {apply} --force")
     assert shell(old, f"{apply} --regenerate").count("is unchanged") == 2
     seen = run_in(cluster, "wiki-db", "hostname; cat /own/a /data/a /pages/a; echo $PASSWORD")
     assert seen.split() == [name] * 4 + ["s3cret-one"]
