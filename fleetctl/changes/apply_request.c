@@ -176,6 +176,16 @@ static void warn_of_separation(const struct apply_files *files)
     neighbours_warn(files, &graph);
 }
 
+/* The --force that takes units over, or starts a second project, overrules none of the cluster's checks of
+ * data. */
+static void complete_for_compose(struct apply_request *request)
+{
+    compose_add_orphans(request->compose, request->units);
+    request->is_strict |= request->compose->takes_over;
+    if (request->compose->is_second)
+        json_object_del(request->change.more, "allowSharing");
+}
+
 int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err)
 {
     int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
@@ -194,7 +204,7 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
     warn_of_separation(&request->files);
     request->change.units = request->units = make_units(&request->files);
     if (request->compose != NULL)
-        compose_add_orphans(request->compose, request->units);
+        complete_for_compose(request);
     request->is_whole = change_fits(request->units);
     if (r < 0)
         return r;
@@ -244,7 +254,8 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
                        struct err *err)
 {
     JSON_FOREACH (unit, replies) {
-        const bool is_taken = ctl_api_flag(unit, "taken"),
+        const bool is_taken = ctl_api_flag(unit, "taken") &&
+                              (request->compose == NULL || !request->compose->takes_over),
                    misses_data = ctl_api_flag(unit, "missesData") &&
                                  (request->compose != NULL || terminal_has_person());
 

@@ -141,6 +141,7 @@ static void check_renamed(struct compose *c, const json_t *application)
     if (suffix == NULL || !streq(strchrnul(suffix + 1, '/'), strchrnul(c->suffix + 1, '/')) ||
         !(is_at_place(c, application) || has_moved_here(c, application)))
         return;
+    c->is_second = true;
     suffix = project_keep(p, xstrndup(suffix + 1, strcspn(suffix + 1, "/")));
     compose_object(
         c, NULL, c->ctl->options.force,

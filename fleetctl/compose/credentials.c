@@ -108,9 +108,13 @@ void compose_credentials_find(struct compose *c)
                 c, credential->service, credential->at, has_default || (is_secret && c->is_offline),
                 project_text(p, "%s %s, because %s", credential->target,
                              has_default ? "gets a default or empty password" : "has no value", gap),
-                is_secret ? project_text(p, "provide it, or run fleetctl set-credential %s", name)
-                          : project_text(p, "set it in .env or in the environment, or write ${%s:-DEFAULT}",
-                                         unset));
+                is_secret
+                    ? project_text(
+                          p, "provide it, %sor run fleetctl set-credential %s",
+                          unset != NULL ? project_text(p, "write ${%s:-} if it may be empty, ", unset) : "",
+                          name)
+                    : project_text(p, "set it in .env or in the environment, or write ${%s:-DEFAULT}",
+                                   unset));
     }
 }
 
@@ -134,7 +138,7 @@ static void compare(struct compose *c, const struct project_credential *credenti
              secrets_find_stored(d, credential->target) != NULL && !streq(credential->outline, "***") &&
              !record_has(d->stored, RECORD_SECRET, compose_credential_record(p, credential)))
         compose_object_at(
-            c, d, credential->at, c->ctl->options.force,
+            c, d, credential->at, c->ctl->options.force && !c->takes_over,
             project_text(p, "%s has changed, but keeps the cluster's value, because %s", credential->target,
                          gap),
             project_text(p, "set all its variables, or run fleetctl set-credential %s, and use --force",

@@ -135,10 +135,13 @@ static void check_mount(struct compose *c, const struct compose_unit *old, const
 static const char *major_version(struct project *p, const char *image)
 {
     const char *repository = project_keep(p, quadlet_repository(image)), *tag = image + strlen(repository);
+    size_t size;
 
     tag = tag[0] != ':' ? "" : strstr(tag, "pg") != NULL ? strstr(tag, "pg") + strlen("pg") : tag + 1;
-    return project_strip(
-        p, "", project_text(p, "%s:%.*s", basename(repository), (int)strspn(tag, DIGITS), tag), ":");
+    size = strspn(tag, DIGITS);
+    if (tag[size] == '.' && matches_any(basename(repository), "mysql* mariadb percona* mongo*"))
+        size += 1 + strspn(tag + size + 1, DIGITS); /* Their major versions have two numbers. */
+    return project_strip(p, "", project_text(p, "%s:%.*s", basename(repository), (int)size, tag), ":");
 }
 
 static void check_program(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
@@ -172,9 +175,14 @@ static void check_writer(struct compose *c, const struct compose_unit *new, cons
     const struct compose_unit *self = NULL, *other = NULL;
     const char *remedy = "mount it with :ro, add SharedState=yes if the program allows several writers";
 
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
-        if (old->is_own && find_mount(p, old, place, NULL) != NULL)
-            *(old->successor == new ? &self : &other) = old;
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->before) {
+        const struct quadlet_mount *mount = old->is_own ? find_mount(p, old, place, NULL) : NULL;
+
+        if (mount != NULL && old->successor != new)
+            other = old;
+        else if (mount != NULL && is_within(place, place_of(p, mount)))
+            self = old;
+    }
     if (self != NULL && new->rules->global && !self->rules->global)
         compose_object_to_loss(c, new, project_text(p, "it runs on all machines, but only one has %s", place),
                                "undo that");
@@ -219,6 +227,12 @@ static void check_options(struct compose *c, const struct compose_unit *old, con
             compose_object_to_loss(
                 c, new, project_text(p, "it was applied with %s, and loses its settings", option->value),
                 "name that file, too");
+        else if (streq(option->name, RECORD_GIVEN) && !c->takes_over &&
+                 strlist_has(&new->draft->lacking, option->value))
+            compose_object_to_loss(
+                c, new,
+                project_text(p, "it was applied with %s, which is missing or empty here", option->value),
+                "provide it");
         else if (loses_protection(c, old, option->name))
             compose_object_to_loss(
                 c, new, project_text(p, "it loses x-fleet: {%s: \"%s\"}", option->name, option->value),

@@ -12,6 +12,9 @@
 static void add_record(struct compose *c, struct compose_unit *unit)
 {
     unit_file_add(unit->file, XFLEET_SECTION, RECORD_CHECKSUM, unit->draft->checksum);
+    for (size_t i = 0; i < unit->draft->given.count; i++)
+        if (!record_has(unit->file, RECORD_GIVEN, unit->draft->given.items[i]))
+            unit_file_add(unit->file, XFLEET_SECTION, RECORD_GIVEN, unit->draft->given.items[i]);
     NAME_SET_FOREACH (target, &unit->draft->implied)
         unit_file_add(unit->file, XFLEET_SECTION, RECORD_IMPLIED, target->name);
     NAME_SET_FOREACH (path, &c->project.merged)
@@ -58,6 +61,17 @@ static bool lacks_port(const struct compose_unit *old, const struct compose_unit
         if (!service_announces(&old->rules->service, &wanted->ports[i]))
             return true;
     return new->draft->is_used && wanted->announces && !old->rules->service.announces;
+}
+
+/* Whether a host name that the stored unit knows now stands for another service. */
+static bool has_stale_name(const struct compose_unit *old, const struct compose_unit *new)
+{
+    UNIT_OPTION_FOREACH (before, old->file, XFLEET_SECTION, "Needs")
+        UNIT_OPTION_FOREACH (after, new->file, XFLEET_SECTION, "Needs")
+            if (streq(strchr(before->value, ':') ?: "?", strchrnul(after->value, ':')) &&
+                !record_has(new->file, "Needs", before->value))
+                return true;
+    return false;
 }
 
 /* Two services of a converted application share a credential until one of them gets another value. */
@@ -113,7 +127,8 @@ void compose_keep(struct compose *c)
         const struct compose_unit *old = compose_stored(c, new->name);
 
         if (new->is_kept && is_edited &&
-            (lacks_port(old, new) || !streq(describe_ties(p, old), describe_ties(p, new)))) {
+            (lacks_port(old, new) || has_stale_name(old, new) ||
+             !streq(describe_ties(p, old), describe_ties(p, new)))) {
             print_error("Service %s is renewed, because other services change its ports or ties",
                         new->service);
             new->is_kept = false;

@@ -17,6 +17,7 @@ bool record_has(const struct unit_file *unit, const char *name, const char *valu
 void record_remove(struct unit_file *unit)
 {
     unit_file_remove(unit, XFLEET_SECTION, RECORD_CHECKSUM);
+    unit_file_remove(unit, XFLEET_SECTION, RECORD_GIVEN);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_IMPLIED);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_MERGED);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_SECRET);

@@ -7,8 +7,11 @@
 #include "units/xfleet.h"
 
 #define RECORD_CHECKSUM "X-ComposeChecksum"
-#define RECORD_IMPLIED  "X-ComposeImplied" /* The target of a volume that the file does not name. */
-#define RECORD_MERGED   "X-ComposeMerged"  /* A further file of the command. */
+#define RECORD_GIVEN                                                                       \
+    "X-ComposeGiven" /* A variable that had a value, or an optional env_file that existed. \
+                      */
+#define RECORD_IMPLIED "X-ComposeImplied" /* The target of a volume that the file does not name. */
+#define RECORD_MERGED  "X-ComposeMerged"  /* A further file of the command. */
 #define RECORD_SECRET                                                                     \
     "X-ComposeSecret" /* The hash of a credential's name and outline (convert/secrets.h). \
                        */

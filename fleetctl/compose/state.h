@@ -33,6 +33,7 @@ struct compose {
     struct name_map before, after;    /* Unit name -> struct compose_unit */
     struct name_set missing, changed; /* The credentials that are to be set. */
     bool takes_over;                  /* Its units belong to another application. */
+    bool is_second;                   /* The file runs under another project name, too. */
     bool is_refused;
 };
 

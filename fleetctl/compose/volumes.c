@@ -3,6 +3,7 @@
 
 #include "fleetctl/compose/volumes.h"
 
+#include "fleetctl/compose/record.h"
 #include "fleetctl/files/stored.h"
 
 /* Appends the file with this name that the stored unit of any service has. */
@@ -52,7 +53,8 @@ void compose_keep_volumes(struct compose *c)
         if (file == NULL || stored.size == 0 || !agree(p, &stored, &file->content, "VolumeName=*"))
             continue;
         if (!agree(p, &stored, &file->content, "Type=* Device=* Options=*")) {
-            compose_object(c, volume->peer, c->ctl->options.force,
+            compose_object(c, volume->peer,
+                           c->ctl->options.force && record_has(volume->peer->stored, RECORD_CHECKSUM, NULL),
                            project_text(p,
                                         "the volume %s gets other driver_opts, which count only on a machine "
                                         "that does not have it yet",

@@ -251,6 +251,18 @@ static void keep_implied(struct draft *d)
     }
 }
 
+/* A direct conversion does not take any volume for the database's: it may be one for dumps. */
+static bool has_other_data_directory(const struct draft *d)
+{
+    const struct variable *variable = name_map_get(&d->environment, "PGDATA");
+    const char *text = d->mentions.text ?: "";
+
+    return d->has_data &&
+           (!d->project->is_direct || (variable != NULL && is_mounted(d, variable->value, true)) ||
+            is_mounted(d, "/bitnami", true) || strstr(text, "datadir") != NULL ||
+            strstr(text, "--dbpath") != NULL);
+}
+
 void data_add_implied(struct draft *d)
 {
     static const struct {
@@ -273,7 +285,7 @@ void data_add_implied(struct draft *d)
         if (docker_mounted_volume(d, m.target) != NULL && !is_mounted(d, m.target, false))
             data_add_anonymous(d, &m);
     }
-    for (i = 0; i < ARRAY_SIZE(databases) && d->container == NULL && !d->has_data; i++) {
+    for (i = 0; i < ARRAY_SIZE(databases) && d->container == NULL && !has_other_data_directory(d); i++) {
         m.target = databases[i].path;
         if (matches_any(draft_image_name(d), databases[i].images) && !is_mounted(d, m.target, true) &&
             node_child(d->node, "entrypoint") == NULL &&

@@ -50,6 +50,14 @@ void direct_prepare_service(struct project *p, struct node *service)
     node_sort(service);
 }
 
+static void list_variables(struct draft *d, const struct node *node)
+{
+    strlist_add_split(&d->given, node->given ?: "", ' ');
+    strlist_add_split(&d->lacking, node->lacking ?: "", ' ');
+    for (const struct node *child = node->first; child != NULL; child = child->next)
+        list_variables(d, child);
+}
+
 void direct_find_stored(struct draft *d)
 {
     struct project *p = d->project;
@@ -64,6 +72,7 @@ void direct_find_stored(struct draft *d)
     d->stored = p->find_stored(p, project_text(p, "%s.service", d->name))
                     ?: p->find_stored(p, project_text(p, "%s@.service", d->name));
     secrets_list(p, d->stored, &d->stored_secrets);
+    list_variables(d, d->node);
 }
 
 /* The path or share that has a volume's data; NULL: Podman has it. */

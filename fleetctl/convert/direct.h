@@ -9,7 +9,7 @@
 void direct_prepare_project(struct project *p);
 void direct_prepare_service(struct project *p, struct node *service);
 
-/* Sets the service's 'stored'. */
+/* Sets the service's 'stored', and lists its variables. */
 void direct_find_stored(struct draft *d);
 
 /* Refuses data that a preview would share with its original, and a placeholder in a result. */

@@ -34,6 +34,8 @@ void draft_done(void *draft)
     name_map_done(&d->stored_secrets, NULL);
     name_set_done(&d->implied);
     strlist_done(&d->inputs);
+    strlist_done(&d->given);
+    strlist_done(&d->lacking);
 }
 
 struct node *draft_fleet_key(const struct draft *d, const char *name)

@@ -51,6 +51,8 @@ struct draft {
     struct name_map stored_secrets; /* secrets_list() of that. */
     struct name_set implied;        /* The targets of the volumes that the file does not name. */
     struct strlist inputs;          /* The lines of its checksum. */
+    struct strlist given,
+        lacking; /* The variables and environment files that this computer has, and lacks. */
     const char *checksum;
     size_t own_port_count; /* Only other services name the later ones of 'ports'. */
     unsigned need_count;

@@ -177,7 +177,9 @@ static bool add_restart(struct draft *d, bool has_check)
     const bool serves =
         !d->is_job && (node_child(d->node, "ports") != NULL || node_child(d->node, "expose") != NULL ||
                        name_map_count(&d->routes) > 0);
-    const char *by_default = has_check || serves ? "on-failure" : "no";
+    const char *by_default =
+        has_check || serves || (p->is_direct && d->is_server && d->keeps_data && !d->is_job) ? "on-failure"
+                                                                                             : "no";
     char *attempts = project_keep(p, xstrdup(node != NULL ? node_text(p, node) : by_default));
     const int policy = STR_INDEX(policies, strsep(&attempts, ":")),
               on_failure = STR_INDEX(policies, "on-failure");

@@ -11,8 +11,10 @@ enum node_kind { NODE_NULL, NODE_SCALAR, NODE_LIST, NODE_MAP };
 
 struct node {
     enum node_kind kind;
-    const char *key;  /* An item of a list has the list's key. */
-    const char *text; /* Of a scalar. */
+    const char *key;             /* An item of a list has the list's key. */
+    const char *text;            /* Of a scalar. */
+    const char *given, *lacking; /* Its variables that are no secrets, with and without a value; each behind a
+                                    blank, or NULL. */
     struct position at;
     bool is_plain; /* A scalar without quotes or a tag, which may be a number or boolean. */
     bool replaces; /* It has the tag !override or !reset, and inherits nothing. */

@@ -45,9 +45,9 @@ const char *placeholder_new(struct project *p, const char *name, const char *val
     struct placeholder new = {.name = project_text(p, "%s", name)};
     const char *word = project_text(p, PLACEHOLDER_PREFIX "%04zu", name_map_count(&p->placeholders));
 
-    if (value != NULL)
-        new.source = placeholders_resolve(p, value);
     /* CI systems pass a secret that they lack as an empty variable. */
+    if (value != NULL && (value[0] != '\0' || is_default))
+        new.source = placeholders_resolve(p, value);
     if (value == NULL || value[0] == '\0' || is_default)
         new.source.unset = new.name;
     NAME_MAP_FOREACH (struct placeholder, old, &p->placeholders)

@@ -101,9 +101,12 @@ static void read_environment_file(struct draft *d, struct node *item)
     struct project *p = d->project;
     struct node *map = item->kind == NODE_MAP ? item : NULL, *required = node_get(p, map, "required");
     const char *path = project_locate(p, item->at, node_text(p, node_get(p, map, "path") ?: item));
+    const bool exists =
+        variables_read(p, path, streq(node_get_text(p, map, "format"), "raw"), &d->environment);
 
-    if (!variables_read(p, path, streq(node_get_text(p, map, "format"), "raw"), &d->environment) &&
-        (required == NULL || node_is_true(p, required)))
+    if (required != NULL)
+        strlist_add(exists ? &d->given : &d->lacking, project_strip(p, "./", path, ""));
+    if (!exists && (required == NULL || node_is_true(p, required)))
         draft_note(d, NOTE_BLOCKER, item->at, "env_file %s does not exist: create it, and convert again",
                    path);
 }
@@ -139,6 +142,14 @@ void process_read_variables(struct draft *d)
         const char *value, *name = node_pair(p, environment, item, &value);
 
         value = value ?: inherited_value(d, name);
+        /* A secret such as ${DATABASE_URL:-sqlite:///dev.db}, which neither its name nor its default shows.
+         */
+        if (value != NULL && item->lacking != NULL &&
+            (secrets_find_stored(d, name) != NULL || (value[0] == '\0' && password_is_name(name))) &&
+            !passwords_learn(p, "", value) && strstr(value, PLACEHOLDER_PREFIX) == NULL) {
+            strlist_remove(&d->lacking, item->lacking + 1);
+            value = placeholder_new(p, item->lacking + 1, value, true);
+        }
         if (value == NULL)
             name_map_remove(&d->environment, name_map_get(&d->environment, name));
         else if (project_spend(p, item->at, strlen(value)))
@@ -240,6 +251,7 @@ static const char *variable_with(struct draft *d, const struct node *node, const
 
     if (!p->is_direct)
         name = variable_named(p, credential + strlen(p->name) + 1);
+    draft_add_input(d, project_text(p, "secret/%s", name), "***");
     add_secret(d, node->at, credential, name);
     return name;
 }

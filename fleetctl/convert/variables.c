@@ -15,6 +15,7 @@ struct expansion {
     const struct name_map *locals; /* The earlier lines of an environment file, or NULL. */
     struct position at;
     const char *next;
+    struct node *node; /* NULL: the text is from an environment file. */
 };
 
 void variable_set(struct name_map *variables, const char *name, const char *value, struct position at)
@@ -110,6 +111,13 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
         value = modify(e, name, value, depth, counts);
     if (counts && p->is_direct && !is_switch)
         value = variable_hide(p, name, value, value != own);
+    if (counts && p->is_direct && e->node != NULL && !streq(name, "PWD") &&
+        !str_has_prefix(value ?: "", PLACEHOLDER_PREFIX)) {
+        const char **names = own != NULL && own[0] != '\0' ? &e->node->given : &e->node->lacking;
+
+        if (project_spend(p, e->at, strlen(*names ?: "")))
+            *names = project_text(p, "%s %s", *names ?: "", name);
+    }
     if (counts && value == NULL && p->error == NULL && name_set_add(&p->unset, name))
         name_set_add(&p->warnings,
                      project_text(p,
@@ -149,7 +157,7 @@ void variables_expand(struct project *p, struct node *node)
     if (node == NULL)
         return;
     if (node->kind == NODE_SCALAR && strchr(node->text, '$') != NULL) {
-        node->text = expand(&(struct expansion){p, NULL, node->at, node->text}, 0, true);
+        node->text = expand(&(struct expansion){p, NULL, node->at, node->text, node}, 0, true);
         node->is_plain = false;
     }
     for (struct node *child = node->first; child != NULL; child = child->next)
@@ -230,7 +238,7 @@ bool variables_read(struct project *p, const char *path, bool is_raw, struct nam
 {
     static const char byte_order_mark[] = "\xef\xbb\xbf";
     _cleanup_(project_file_done) struct project_file file = {0};
-    struct expansion e = {p, variables, {path, 1}, NULL};
+    struct expansion e = {p, variables, {path, 1}, NULL, NULL};
 
     if (!project_read(p, path, false, &file))
         return false;

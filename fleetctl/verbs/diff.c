@@ -119,6 +119,8 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
         return DIFF_FAILED;
     }
     apply_request_preview(&request, ctl, level);
+    if (request.compose != NULL && request.compose->result < 0)
+        code = DIFF_FAILED;
     for (i = 0; i < request.files.count; i++)
         code = worse(code, compare(&stored, &request.files.items[i], request.compose));
     if (request.compose != NULL &&

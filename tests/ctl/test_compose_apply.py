@@ -42,7 +42,8 @@ def test_compose_checksum_is_a_stored_format(b: Bench) -> None:
     lines = ["10:secret/URL 27:postgres://shop:***@db/shop", "12:volumes/data 7:data:rw",
              "15:command/3 words 23:sh -c serve --token ***", "15:x-fleet/Publish 29:https://shop.example.com 8080",
              "17:environment/COLOR 3:red", "18:file/etc/site.conf 64:" + hashlib.sha256(b"one\n").hexdigest(),
-             "21:volumes/etc/site.conf 14:./site.conf:ro", "25:/volumes/data/labels/kind 4:rows", "5:image 5:web:1",
+             "21:volumes/etc/site.conf 14:./site.conf:ro", "23:secret/SECRET_API_TOKEN 3:***",
+             "25:/volumes/data/labels/kind 4:rows", "5:image 5:web:1",
              "8:labels/a 3:a=1", "8:labels/b 3:b=2"]
     has(run(b, "diff", SHOP)[1],
         "X-ComposeChecksum=" + hashlib.sha256("".join(f"{line}\n" for line in lines).encode()).hexdigest(),
@@ -90,6 +91,7 @@ def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
                      ("environment: {DB_USER: $WHO}", "service web: DB_USER has no value"),
                      ("environment: [DB_PASSWORD]", "fleetctl set-credential shop-web.DB_PASSWORD"),
                      ("volumes: ['./src:/www']", "add :ro to send them"), ("volumes: ['./dist:/www:ro']", "does not exist"),
+                     ("environment: {PASSWORD: $NO_PASSWORD}", "${NO_PASSWORD:-} if it may be empty"),
                      ("volumes: ['~/data:/data']", "depends on the user"),
                      ("x-fleet: {publish: 'https://a.test'}", "did you mean Publish?"),
                      ("x-fleet: {Publish: a.test}", "needs a URL"),
@@ -98,7 +100,8 @@ def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
                      ('x-fleet: {Labels: "a=b\\n[Service]"}', "control character"),
                      ("x-Fleet: {Sticky: yes}", "no effect here"), ("deploy: {x-fleet: {Sticky: yes}}", "no effect here"),
                      ("ports: ['192.0.2.1:80:80']", "add x-fleet: {MachineID: ...}")):
-        code, _, err = run(b, "apply", f"services:\n  web:\n    image: web\n    {key}\n", {"src/index.html": "hello"})
+        code, _, err = run(b, "apply", f"services:\n  web:\n    image: web\n    {key}\n",
+                           {"src/index.html": "hello", ".env": "NO_PASSWORD="})
         assert code == 1 and "compose.yaml: line 4: " in err and why in err and b.posted() == [], (key, err)
 
 
@@ -108,6 +111,11 @@ def test_compose_names_what_it_opens_and_leaves_out(b: Bench) -> None:
     assert code == 0 and "port 81" not in err, err
     for part in ("port 6379 is open to the internet", "compose.override.yaml is not merged", "tool is left out"):
         assert part in err, err
+
+
+def test_compose_database_has_a_volume_beside_that_of_its_dumps(b: Bench) -> None:
+    has(run(b, "diff", "services: {db: {image: 'mariadb:11', volumes: ['./dumps:/dumps']}}")[1],
+        "Volume=shop-db-var-lib-mysql.volume:/var/lib/mysql", "Restart=on-failure")
 
 
 def test_compose_preview_has_its_own_names(b: Bench) -> None:

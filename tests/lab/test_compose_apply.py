@@ -185,6 +185,29 @@ def test_a_preview_is_apart_and_leaves_nothing(cluster: Cluster) -> None:
     project.run(f"SITE=new {APPLY} --as=new --deadline=60s", 1, "http://new.example.test is not served")
 
 
+@lab_test(tier="long", hosts=1, deadline_s=900)
+def test_defaults_and_new_names_change_nothing_in_silence(cluster: Cluster) -> None:
+    project = shop(cluster, "quiet")
+    services = project.file["services"]
+    services["web"] |= {"environment": {"URL": "${URL:-sqlite:///dev.db}", "MODE": "${MODE:-dev}"},
+                        "env_file": [{"path": "web.env", "required": False}]}
+    services["db"] |= {"container_name": "database", "command": [
+        "sh", "-c", "mkdir /data/lock || touch /data/twice; trap 'sleep 5; rmdir /data/lock; exit' TERM; serve & wait"]}
+    project.file["volumes"]["data"] = {"name": "quiet-rows"}
+    project.write("web.env", "COLOR=red\n")
+    project.apply(starts="web db", before="MODE=live URL=postgres://shop:s3cret-url@database:8080")
+    project.apply("--update-credentials", before="MODE=live")
+    project.run(APPLY, 1, "it was applied with MODE")
+    project.run(f"rm web.env; MODE=live {APPLY}", 1, "it was applied with web.env")
+    project.write("web.env", "COLOR=red\n")
+    project.run(f"COMPOSE_PROJECT_NAME=loud {APPLY} --force", 1, "quiet-db.service")
+
+    services["pg"] = services.pop("db")
+    project.apply("--prune", starts="pg web", before="MODE=live")
+    has_password(project, "quiet-web", "s3cret-url")
+    project.run("fleetctl exec quiet-web wget -qO- database:8080 && fleetctl exec quiet-pg test ! -e /data/twice")
+
+
 def draw_edit(chance: random.Random, services: dict[str, Any], fresh: str) -> tuple[str, set[str]]:
     """Edits the services. Returns the kind of the edit, and the services that may get a new container."""
     name = chance.choice(sorted(services))
