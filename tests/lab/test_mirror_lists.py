@@ -122,6 +122,9 @@ def test_each_copy_equals_the_frozen_original(cluster: Cluster) -> None:
         assert checked_round(script), script
     for count in range(12):
         assert checked_round(RESUME + ("; touch /run/overflow" if count % 5 == 4 else ""))
+    assert checked_round("echo 1 >c/b/file; sleep 3")
+    assert not checked_round("rm -r ../.fleet-move-*/shadow/c/b; touch e")
+    wait_until(lambda: checked_round("touch e"), 120, "a listed round")
     assert not checked_round("echo 1 >one; ln one two")
     assert not checked_round("rm two")
     wait_until(lambda: checked_round(RESUME), 120, "a listed round")
@@ -145,6 +148,8 @@ def test_each_copy_equals_the_frozen_original(cluster: Cluster) -> None:
         run_round(home, "date +%N >clock")
         if sh(mirror, "cat /var/lib/containers/.fleet-move-*/[01]/one") == "1\n1\n":
             break
+    else:
+        raise AssertionError("the damage has stayed")
     assert checked_round(RESUME) and checked_round(RESUME)
 
     stop(cluster, home, DB)
@@ -153,6 +158,7 @@ def test_each_copy_equals_the_frozen_original(cluster: Cluster) -> None:
     before = sh(home, LISTING, DATA)
     ctl(cluster, "move", DB)
     assert set(sh(mirror, LISTING, DATA).splitlines()) == set(before.splitlines())
+    wait_until(lambda: not list(home.root.glob("run/fleet/moves/*.backlog-*")), 60, "the old home to free its /run")
 
 
 @lab_test(tier="long", hosts=3, deadline_s=600)

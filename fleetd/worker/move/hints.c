@@ -27,7 +27,7 @@
 
 struct hints {
     int events, directory;
-    bool is_tested, has_gap;
+    bool is_tested, has_gap, takes_own_closes;
     struct name_map inodes; /* Of struct hint. */
     size_t name_count;
     uint8_t filter[FILTER_BITS / NBBY]; /* It spares most lookups. */
@@ -79,7 +79,10 @@ void hints_free(struct hints *hints)
 
 void hints_include_opens(struct hints *hints)
 {
-    if (hints != NULL && subscribe(hints->events, hints->directory, FAN_OPEN) < 0)
+    if (!hints_read(hints))
+        return;
+    hints->takes_own_closes = true;
+    if (subscribe(hints->events, hints->directory, FAN_OPEN) < 0)
         hints->has_gap = true;
 }
 
@@ -137,7 +140,7 @@ static size_t take_event(struct hints *hints, char *bytes)
     memcpy(&event, bytes, sizeof event); /* It is not aligned. */
     if (event.vers != FANOTIFY_METADATA_VERSION || event.event_len == event.metadata_len)
         hints->has_gap = true;
-    else if (event.pid == getpid())
+    else if (event.pid == getpid() && !(hints->takes_own_closes && event.mask & FAN_CLOSE_WRITE))
         hints->is_tested = hints->is_tested || event.mask & FAN_CLOSE_WRITE;
     else
         for (size_t at = event.metadata_len; at < event.event_len;) {

@@ -20,7 +20,8 @@ struct hints;
 struct hints *hints_begin(int directory);
 void hints_free(struct hints *hints);
 
-/* From now on, each file that is opened gets a hint, too. */
+/* From now on, each file that is opened gets a hint, too. So does each one that this process closes: a reader
+ * of /proc may drop the last mapping of a process that has just ended. */
 void hints_include_opens(struct hints *hints);
 void hints_add(struct hints *hints, uint64_t inode);
 

@@ -12,11 +12,14 @@
 
 #define PATH_LIST_SIZE_MAX (8u << 20)
 
-/* Fills *ret with the sorted paths, each once. Returns false if one is malformed, or could leave the tree. */
+/* Fills *ret with the sorted paths, each once. Returns false if there are too many, or if one is malformed or
+ * could leave the tree. */
 bool path_list_parse(const char *bytes, size_t size, struct strlist *ret);
 
 /* 'base' is the path of the shadow's roster. */
 void backlog_reset(const char *base, const char *reader, uint64_t token);
-/* 'paths' is NULL if the changes are unknown. */
-void backlog_add(const char *base, const char *reader, const struct strbuf *paths);
+/* Before an update of the shadow: removes the backlog if one of its entries has changed there. */
+void backlog_verify(const char *base, const char *reader, int shadow);
+/* After an update. 'paths' is NULL if the changes are unknown. */
+void backlog_add(const char *base, const char *reader, int shadow, const struct strbuf *paths);
 bool backlog_read(const char *base, const char *reader, uint64_t token, struct strlist *ret);

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <sys/param.h>
+#include <sys/random.h>
 #include <time.h>
 
 #include "base/alloc.h"
@@ -13,6 +14,7 @@
 #include "base/times.h"
 
 #define STEPS_PER_CHECK 256u
+#define FILE_MAGIC      UINT64_C(0x726f737465720001)
 
 /* ---- items ---- */
 
@@ -94,9 +96,10 @@ struct item *roster_ensure(struct roster *roster, const char *path)
 /* Returns the end. A walk refuses a directory whose entries might not fit. */
 static char *write_path(const struct roster *roster, size_t index, char *path)
 {
-    if (index != 0)
-        path = stpcpy(write_path(roster, roster->items[index].parent, path), "/");
-    return stpcpy(path, roster->names.text + roster->items[index].name);
+    char *name = index != 0 ? stpcpy(write_path(roster, roster->items[index].parent, path), "/") : path;
+
+    assert(name - path < PATH_MAX - NAME_MAX);
+    return stpcpy(name, roster->names.text + roster->items[index].name);
 }
 
 char *roster_path(const struct roster *roster, size_t index, char path[static PATH_MAX])
@@ -130,34 +133,35 @@ void roster_forget_copy(struct roster *roster)
         roster->items[i].flags |= ITEM_STALE;
 }
 
-/* ---- the file: the seed and the shadow's digest, and then each key with its stamp ---- */
+/* ---- the file: its magic, the seed and the shadow's digest, and then each key with its stamp ---- */
 
 /* Version 3.1 keeps its stamps under the same name. So each version voids the file of the other one. */
 int roster_load(struct roster *roster, const char *path, struct err *err)
 {
     const struct stamps file = path != NULL ? stamps_read(path) : (struct stamps){0};
     _cleanup_(freep) uint64_t *words = file.items;
-    char boot_id[SCAN_SALT_SIZE];
 
-    if (scan_read_boot_id(boot_id, err) < 0)
-        return -EIO;
-    *roster = (struct roster){.seed = scan_hash(boot_id), .until_ms = UINT64_MAX};
+    *roster = (struct roster){.until_ms = UINT64_MAX};
     strbuf_add_bytes(&roster->names, "", 1);
-    if (file.count < 2 || words[0] != roster->seed)
-        return 0;
+    if (file.count < 3 || words[0] != FILE_MAGIC)
+        return getentropy(&roster->seed, sizeof roster->seed) < 0
+                   ? err_set(err, -EIO, "cannot read a random number")
+                   : 0;
+    roster->seed = words[1];
     roster->knows_copy = true;
-    roster->copy_digest = words[1];
+    roster->copy_digest = words[2];
     GROW(roster->items, roster->capacity, file.count / 2);
-    for (size_t at = 2; at + 1 < file.count; at += 2)
+    for (size_t at = 3; at + 1 < file.count; at += 2)
         roster->items[roster->count++] = (struct item){words[at], words[at + 1], .flags = ITEM_COPIED};
     return 0;
 }
 
 void roster_save(const struct roster *roster, const char *path)
 {
-    _cleanup_(freep) uint64_t *words = xcalloc(2 * roster->count + 2, sizeof *words);
+    _cleanup_(freep) uint64_t *words = xcalloc(2 * roster->count + 3, sizeof *words);
     size_t count = 0;
 
+    words[count++] = FILE_MAGIC;
     words[count++] = roster->seed;
     words[count++] = roster->copy_digest;
     for (const struct item *item = roster->items; item < roster->items + roster->count; item++)

@@ -33,7 +33,7 @@ struct roster {
     uint32_t *buckets; /* By key: an index plus 1. */
     size_t bucket_count;
     struct strbuf names;
-    uint64_t seed;
+    uint64_t seed;                    /* It is secret, so that no unit can make keys collide. */
     bool knows_copy;                  /* Each entry of the shadow has an item, and 'copy_digest' is valid. */
     uint64_t copy_digest;             /* scan_add_digest() of the shadow, with attributes. */
     uint64_t disk_bytes, stale_bytes; /* At the last walk: of all entries, and of the changed ones. */
@@ -45,7 +45,7 @@ struct roster {
     struct hints *hints; /* Or NULL. The roster owns them. */
 };
 
-/* Without a file, or with 'path' NULL, the shadow is unknown. The file holds only in this boot. */
+/* Without a file, or with 'path' NULL, the shadow is unknown. The file must not outlast a boot. */
 int roster_load(struct roster *roster, const char *path, struct err *err);
 void roster_save(const struct roster *roster, const char *path);
 void roster_done(struct roster *roster);

@@ -54,12 +54,19 @@ static void add_copied(struct roster *roster, const char *path)
     item->flags |= ITEM_COPIED | (item->flags & ITEM_PRESENT ? 0 : ITEM_STALE);
 }
 
+/* The space of a vanished entry is free by the time of the check. */
+static void count_replaced(struct pass *p, const struct scan_entry *entry)
+{
+    if (roster_ensure(p->roster, entry->path)->flags & ITEM_PRESENT)
+        p->copy_bytes += scan_disk_bytes(&entry->st);
+}
+
 static bool on_unknown(const struct scan_entry *entry, void *data)
 {
     struct pass *p = data;
 
     add_copied(p->roster, entry->path);
-    p->copy_bytes += scan_disk_bytes(&entry->st);
+    count_replaced(p, entry);
     return roster_step(p->roster) == 0;
 }
 
@@ -138,7 +145,7 @@ static bool on_measured(const struct scan_entry *entry, void *data)
     struct pass *p = data;
 
     p->digest += streq(entry->path, ".") ? 0 : scan_entry_digest("", entry, true);
-    p->copy_bytes += scan_disk_bytes(&entry->st);
+    count_replaced(p, entry);
     p->has_links = p->has_links || (!S_ISDIR(entry->st.st_mode) && entry->st.st_nlink > 1);
     return true;
 }

@@ -6,6 +6,7 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -21,6 +22,7 @@
 
 #define COMPARE_MS        (24 * 3600 * UINT64_C(1000))
 #define LISTED_ROUNDS_MAX 30u /* Between two searches for damage. */
+#define LISTED_MS_MAX     (15 * 60 * UINT64_C(1000))
 #define SHORT_LIST_SIZE   4096u
 
 /* All numbers are big-endian. With a host of version 3.1, each message ends before its generation. */
@@ -61,6 +63,8 @@ static uint64_t hash_names(const struct site *sites, size_t count)
 }
 
 /* ---- the home ---- */
+
+static const char *const readers[] = {"0", "1", INVENTORY_BACKLOG}; /* Of the backlogs. */
 
 struct home {
     struct shadow *shadows; /* Of the sites that exist. */
@@ -165,23 +169,26 @@ static bool read_backlogs(struct home *home)
  */
 static void extend_backlogs(const struct home *home, struct shadow_result *result)
 {
-    const char *const readers[] = {slots_name(0), slots_name(1), INVENTORY_BACKLOG};
-
     for (size_t i = 0; i < home->count; i++) {
         _cleanup_(strbuf_done) struct strbuf paths = {0};
         const bool is_listed = home->is_large && shadow_list_changes(&home->shadows[i], &paths);
 
         for (size_t k = 0; k < ARRAY_SIZE(readers); k++)
-            backlog_add(home->shadows[i].roster_path, readers[k], is_listed ? &paths : NULL);
+            backlog_add(home->shadows[i].roster_path, readers[k], home->shadows[i].copy,
+                        is_listed ? &paths : NULL);
         if (home->is_large && (!is_listed || paths.size > SHORT_LIST_SIZE))
             result->digest = 0;
     }
 }
 
-/* A full round would send the damage of a shadow. A roster is saved only when the backlogs have its changes.
+/* A round first checks the part of the shadows that it sends. A roster is saved only when the backlogs have
+ * its changes.
  */
 static int prepare_shadows(struct home *home, struct shadow_result *ret, struct err *err)
 {
+    for (size_t i = 0; i < home->count; i++)
+        for (size_t k = 0; k < ARRAY_SIZE(readers); k++)
+            backlog_verify(home->shadows[i].roster_path, readers[k], home->shadows[i].copy);
     if (!read_backlogs(home))
         (void)find_damage(home);
     do {
@@ -345,7 +352,8 @@ static int negotiate(struct slots *slots, const struct site *sites, size_t count
     r = r ?: transfer_get(verdict, SIZE_OF(struct verdict, sent), err);
     verdict->kind = be64toh(verdict->kind);
     slots->is_listed = verdict->kind == ROUND_LISTED && token != 0;
-    slots->note.listed_count += slots->is_listed;
+    if (slots->is_listed && slots->note.listed_count++ == 0)
+        slots->note.verify_ms = MIN(slots->note.verify_ms, now_ms() + LISTED_MS_MAX);
     if (r >= 0 && verdict->kind != ROUND_UNCHANGED && !slots->is_listed && !(flags & OFFER_VERIFY))
         r = slots_verify(slots, sites, count, err);
     return r ?: flags;

@@ -67,7 +67,13 @@ int shadows_survey(struct shadow *shadows, size_t count, uint64_t *ret_digest, s
 static void arm(struct shadow *shadow)
 {
     _cleanup_(closep) int parent = openat(shadow->copy, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct stat data, copy;
 
+    /* A backup may copy a mount. The probe cannot test its events. */
+    if (fstat(shadow->data, &data) < 0 || fstat(shadow->copy, &copy) < 0 || data.st_dev != copy.st_dev) {
+        (void)syncfs(shadow->data);
+        hints_free(TAKE_PTR(shadow->roster.hints));
+    }
     (void)unlinkat(parent, PROBE, 0);
     if (scan_arm(parent, PROBE))
         return;
@@ -114,14 +120,14 @@ static void on_held(uint64_t inode, void *data)
         hints_add(u->shadows[i].roster.hints, inode);
 }
 
-/* 'groups' is as in users_list_held(). */
+/* 'groups' is as in users_list_held(). If they hold more files than the data has, a walk is quicker. */
 static void hint_at_held_files(struct update *u, const struct strlist *groups)
 {
-    bool has_hints = false;
+    size_t entries = 0;
 
     for (size_t i = 0; i < u->count; i++)
-        has_hints = hints_read(u->shadows[i].roster.hints) || has_hints;
-    if (has_hints && users_list_held(groups, on_held, u))
+        entries += hints_read(u->shadows[i].roster.hints) ? u->shadows[i].roster.count : 0;
+    if (entries > 0 && users_list_held(groups, entries, on_held, u))
         return;
     for (size_t i = 0; i < u->count; i++)
         hints_free(TAKE_PTR(u->shadows[i].roster.hints));
@@ -140,7 +146,7 @@ static int refuse_pause(const struct update *u, uint64_t bytes, struct err *err)
         return err_set(
             err, -ETIME,
             "its units would pause for more than %s, to examine all %zu files, because the kernel has "
-            "not listed the changes: put the data on its own ext4 or XFS",
+            "not listed the changes: use ext4 or XFS, and Linux 5.9 or later",
             time, walked);
     return err_set(err, -ETIME,
                    "its units would pause for more than %s, to compare %s of changed files: put the data on "

@@ -4,6 +4,7 @@
 #include "fleetd/worker/move/slots.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <syslog.h>
 #include <time.h>
@@ -368,6 +369,18 @@ int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err
     return shadow < 0 ? fail(err) : shadow;
 }
 
+/* The rosters, backlogs and stamps of a large tree take much of /run. */
+static void forget_home(uint64_t id)
+{
+    _cleanup_(freep) char *pattern = xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".[0-9a-f]*", id);
+    _cleanup_(globfree) glob_t found = {0};
+
+    condition_forget(id);
+    (void)glob(pattern, GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        (void)unlink(found.gl_pathv[i]);
+}
+
 int slots_delete(struct site *sites, size_t count, struct err *err)
 {
     const uint64_t id = sites[0].mirror_id;
@@ -382,7 +395,7 @@ int slots_delete(struct site *sites, size_t count, struct err *err)
     }
     if (record_remove(id, err) < 0)
         return -EIO;
-    condition_forget(id);
+    forget_home(id);
     for (size_t i = 0; i < count; i++)
         if (delete_site(&sites[i], id, err) < 0 || delete_other_place(&sites[i], id, err) < 0)
             return -EIO;
@@ -421,7 +434,7 @@ int slots_adopt(struct site *sites, size_t count, struct err *err)
     for (size_t i = 0; i < count; i++)
         if (adopt_site(&sites[i], err) < 0)
             return site_blame(&sites[i], -EIO, err);
-    condition_forget(id);
+    forget_home(id);
     return record_write(id,
                         &(struct record){0, sum_sites(sites, count, id, 0), site_last_pass_ms(sites),
                                          .digests = {slots_digest(sites, count, slots_name(0))}},

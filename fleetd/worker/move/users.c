@@ -35,6 +35,7 @@ struct look {
     const struct users_search *search;
     struct hold *holds;
     size_t count, capacity;
+    size_t lookups, lookups_max;
     struct strlist namespaces; /* Their mounts are in 'holds'. */
     unsigned user;             /* The result; 0: there is none. */
 };
@@ -129,6 +130,7 @@ static void add_path(struct look *look, unsigned pid, const char *name, bool is_
     _cleanup_(freep) char *path = xasprintf("/proc/%u/%s", pid, name);
     struct statx st;
 
+    look->lookups++;
     if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_INO | STATX_TYPE, &st) == 0 &&
         (S_ISREG(st.stx_mode) || S_ISDIR(st.stx_mode)))
         add_inode(look, makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino, pid, is_mount ? "" : name);
@@ -247,7 +249,7 @@ static bool add_group(struct look *look, const char *group)
 
         add_descriptors(look, pid);
         add_lines(look, pid, "maps", take_mapping);
-        is_whole = readlink(program, (char[1]){0}, 1) > 0;
+        is_whole = readlink(program, (char[1]){0}, 1) > 0 && look->lookups <= look->lookups_max;
     }
     DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *child =
@@ -258,9 +260,11 @@ static bool add_group(struct look *look, const char *group)
     return is_whole;
 }
 
-bool users_list_held(const struct strlist *groups, void (*on_inode)(uint64_t inode, void *data), void *data)
+bool users_list_held(const struct strlist *groups, size_t lookups_max,
+                     void (*on_inode)(uint64_t inode, void *data), void *data)
 {
-    _cleanup_(look_done) struct look look = {.search = &(struct users_search){.is_mounted = true}};
+    _cleanup_(look_done) struct look look = {.search = &(struct users_search){.is_mounted = true},
+                                             .lookups_max = lookups_max};
     bool is_whole = groups != NULL || add_processes(&look, NULL) == 0;
 
     for (size_t i = 0; groups != NULL && i < groups->count; i++)

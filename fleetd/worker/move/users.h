@@ -27,5 +27,7 @@ struct users_search {
 int users_check(int directory, const struct users_search *search, struct err *err);
 
 /* Reports the inodes that the processes in these control groups have open, or in a shared mapping. NULL
- * stands for all other processes. Returns false if it may have missed a process of the groups. */
-bool users_list_held(const struct strlist *groups, void (*on_inode)(uint64_t inode, void *data), void *data);
+ * stands for all other processes. Returns false if it may have missed a process of the groups, or after about
+ * 'lookups_max' of their files. */
+bool users_list_held(const struct strlist *groups, size_t lookups_max,
+                     void (*on_inode)(uint64_t inode, void *data), void *data);

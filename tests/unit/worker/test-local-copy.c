@@ -245,7 +245,13 @@ static pid_t start_mapper(const char *path)
 
 static void overflow_queue(void)
 {
-    for (unsigned i = 0; i < 17000; i++) {
+    char text[32];
+    const unsigned long limit =
+        file_read_head("/proc/sys/fs/fanotify/max_queued_events", text, sizeof text) > 0
+            ? strtoul(text, NULL, 10)
+            : 16384;
+
+    for (unsigned i = 0; i <= limit; i++) {
         _cleanup_(freep) char *name = xasprintf("flood%u", i);
 
         (void)!link("other-name", name);
@@ -337,6 +343,8 @@ static void shadows_equal_the_frozen_data(void **state)
     _cleanup_(closep) int data = open("data", O_RDONLY | O_CLOEXEC),
                           copy = open("copy", O_RDONLY | O_CLOEXEC);
     _cleanup_(listing_done) struct listing kept = {0};
+    struct hints *available = hints_begin(data);
+    unsigned hinted = 0;
 
     seed = strtoull(getenv("SEED") ?: "1", NULL, 10);
     assert_int_equal(file_replace(data, "early", "", 1, 0600) ?: file_replace(data, "late", "", 1, 0600), 0);
@@ -361,7 +369,8 @@ static void shadows_equal_the_frozen_data(void **state)
             shadows_update(&shadow, 1, NULL, INT_MAX, &result, &err) < 0)
             fail_msg("round %u: %s", i, err.text);
         assert_equal_trees(data, copy);
-        assert_true(race.looks < SHADOW_LARGE_COUNT || !hints_read(shadow.roster.hints));
+        hinted += race.looks < SHADOW_LARGE_COUNT;
+        assert_false(race.overflows && race.looks < SHADOW_LARGE_COUNT);
         check_list(&shadow, &kept);
         roster_save(&shadow.roster, ROSTER);
         roster_done(&shadow.roster);
@@ -370,6 +379,8 @@ static void shadows_equal_the_frozen_data(void **state)
             waitpid(race.mappers[k], NULL, 0);
         }
     }
+    assert_true(hinted > 0 || available == NULL);
+    hints_free(available);
 }
 
 /* ---- space ---- */

@@ -57,11 +57,11 @@ static void a_gap_voids_a_backlog(void **state)
     _cleanup_(strlist_done) struct strlist paths = {0};
 
     backlog_reset("db", "0", 7);
-    backlog_add("db", "0", &change);
+    backlog_add("db", "0", AT_FDCWD, &change);
     assert_true(backlog_read("db", "0", 7, &paths) && paths.count == 1);
     assert_false(backlog_read("db", "0", 8, &paths));
-    backlog_add("db", "0", NULL);
-    backlog_add("db", "0", &change);
+    backlog_add("db", "0", AT_FDCWD, NULL);
+    backlog_add("db", "0", AT_FDCWD, &change);
     assert_false(backlog_read("db", "0", 7, &paths));
 }
 
