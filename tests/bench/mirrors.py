@@ -29,6 +29,7 @@ from test_moves import DB, ctl, postgres_script, sh, write  # type: ignore[impor
 
 DISK = "containers"  # The only directory of a lab host that units may use, and that is no overlay.
 DATA = f"/var/lib/{DISK}/db"
+UPLOADS = "/var/lib/ext4/db"  # On a disk of its own, so that no time goes into deleting the files.
 TIMES = "TIMEFORMAT='%R %U %S'"
 # Records the times of each round's sender and receiver. A round waits while /run/hold exists.
 WRAPPER = f"""#!/bin/bash
@@ -139,7 +140,7 @@ def reflinks(cluster: Cluster, size_mb: int) -> bool:
     if shutil.which("mkfs.xfs") is None:
         return report("the pause with reflinks", "not measured, because xfsprogs is missing", False)
     for host in cluster.hosts:
-        mount_xfs(host, 3 * size_mb + 400)
+        mount_disk(host, "xfs", 3 * size_mb + 400)
     home = mirrored(cluster, directory="xfs/db")
     with rounds_held(home):
         sh(home, f"head -c {size_mb}M /dev/urandom >$0/large", data)
@@ -148,16 +149,16 @@ def reflinks(cluster: Cluster, size_mb: int) -> bool:
                   f"{pause_s * 1000:.0f} ms; the sync: {floor_s * 1000:.0f} ms", pause_s <= floor_s + 0.1)
 
 
-def mount_xfs(host: Host, size_mb: int) -> None:
+def mount_disk(host: Host, kind: str, size_mb: int, *options: str) -> None:
     """The loop device goes with the host's mounts."""
-    image = host.root / f"var/lib/{DISK}/xfs.img"
+    image = host.root / f"var/lib/{DISK}/{kind}.img"
     with open(image, "wb") as file:
         file.truncate(size_mb << 20)
-    subprocess.run(["mkfs.xfs", "-q", image], check=True)
+    subprocess.run([f"mkfs.{kind}", "-q", *options, image], check=True)
     device = subprocess.run(["losetup", "--find", "--show", image], check=True, text=True, capture_output=True).stdout.strip()
     try:
         number = os.stat(device).st_rdev
-        sh(host, f"mknod /dev/xfs b {os.major(number)} {os.minor(number)} && mkdir /var/lib/xfs && mount /dev/xfs /var/lib/xfs")
+        sh(host, f"mknod /dev/$0 b {os.major(number)} {os.minor(number)} && mkdir /var/lib/$0 && mount /dev/$0 /var/lib/$0", kind)
     finally:
         subprocess.run(["losetup", "--detach", device], check=True)
 
@@ -272,7 +273,7 @@ def one_round(cluster: Cluster, home: Host, mirror: Host) -> Round:
     def times(host: Host) -> list[list[float]]:
         return [[float(word) for word in line.split()] for line in host.read("/run/rounds").splitlines()]
 
-    sh(home, "head -c 5000 /dev/urandom >$0/rows", DATA)
+    sh(home, "head -c 5000 /dev/urandom >$0/rows", UPLOADS)
     before, count, memory = sent_bytes(home) + sent_bytes(mirror), len(times(home)), 0
     sh(home, "rm /run/hold; while test -e /run/held; do sleep 0.01; done; touch /run/hold")
     deadline = time.monotonic() + 1800
@@ -281,22 +282,24 @@ def one_round(cluster: Cluster, home: Host, mirror: Host) -> Round:
         time.sleep(0.05)
     size = sent_bytes(home) + sent_bytes(mirror) - before
     wait_until((home.root / "run/held").exists, 600, "the next round")
-    copy = complete_slot(mirror, f"{DISK}/")
-    assert sh(mirror, "cksum <$0/rows", copy) == sh(home, "cksum <$0/rows", DATA), "the round has failed"
+    copy = complete_slot(mirror, "ext4/")
+    assert sh(mirror, "cksum <$0/rows", copy) == sh(home, "cksum <$0/rows", UPLOADS), "the round has failed"
     return Round(last_pause_s(cluster), times(home)[-1][0], sum(times(home)[-1][1:] + times(mirror)[-1][1:]), size, memory)
 
 
 def rounds_beside(cluster: Cluster, files: int) -> tuple[float, list[Round], float]:
     """Returns the pause with one file, five rounds beside that many unchanged files, and the processor time of find."""
-    home = mirrored(cluster)
+    for host in cluster.hosts:
+        mount_disk(host, "ext4", 8192, "-N", str(3 * files))
+    home = mirrored(cluster, directory="ext4/db")
     mirror = wait_rounds(cluster, 1)
     with rounds_held(home):
         alone_s = median(one_round(cluster, home, mirror).pause_s for _ in range(3))
-        home.run(["python3", "-c", MAKE_UPLOADS, DATA, str(files)], timeout=1800)
+        home.run(["python3", "-c", MAKE_UPLOADS, UPLOADS, str(files)], timeout=1800)
         first = [one_round(cluster, home, mirror) for _ in range(4)]  # They fill both slots.
         print(f"the first rounds of {files:,} files: "
               + ", ".join(f"{each.elapsed_s:.0f} s in {each.memory / 1e6:.0f} MB" for each in first), flush=True)
-        pairs = [(one_round(cluster, home, mirror), times_of(home, f"find {DATA} -printf '%s %C@'")[1]) for _ in range(5)]
+        pairs = [(one_round(cluster, home, mirror), times_of(home, f"find {UPLOADS} -printf '%s %C@'")[1]) for _ in range(5)]
     return alone_s, [each for each, _ in pairs], median(floor for _, floor in pairs)
 
 
