@@ -231,7 +231,7 @@ static bool may_be_needed(const char *tag, bool is_free)
     return made_ms + RECENT_MS > wall_ms() && (is_free || access(process, F_OK) == 0);
 }
 
-void builder_prune(const struct build *build, const char *in_use)
+void builder_prune(struct build *build, const char *in_use)
 {
     _cleanup_(strlist_done) struct strlist lines = {0}, kept = {0}, words = {0};
     _cleanup_(strbuf_done) struct strbuf output = {0};
@@ -255,6 +255,7 @@ void builder_prune(const struct build *build, const char *in_use)
         else if (!streq(tag, build->tag) && !may_be_needed(tag, strlist_has(&kept, id)))
             strlist_add(&words, tag);
     }
+    build->is_first = kept.count == 1;
     if (words.count == 2)
         return;
     strlist_take(&words, NULL);

@@ -18,6 +18,7 @@ struct build {
      * of the build. */
     char fingerprint[FINGERPRINT_SIZE + 1];
     struct image_files saved; /* Empty before builder_save(). */
+    bool is_first;            /* After builder_prune(): the builder has no other image of the recipe. */
 };
 
 void build_done(void *build);
@@ -40,4 +41,4 @@ int builder_save(struct build *build, const struct manifest *held, struct err *e
 
 /* Removes fleet's tags from the recipe's older images, but not from one whose ID is in the text 'in_use'. The
  * builder deletes an image with its last tag. */
-void builder_prune(const struct build *build, const char *in_use);
+void builder_prune(struct build *build, const char *in_use);

@@ -108,9 +108,11 @@ static int use_saved(const struct target *t, const struct build *build)
     if (str_has_prefix(t->stored->value ?: "", BUILT_PREFIX))
         print_once(
             t, false,
-            xasprintf(
-                "The image of %s is new (%.*s): that is a release, even if only the build cache was missing",
-                t->recipe->name, SHORT_ID_SIZE, build->id));
+            xasprintf("The image of %s is new (%.*s), and that is a release%s", t->recipe->name,
+                      SHORT_ID_SIZE, build->id,
+                      build->is_first || strlist_has(&t->recipe->options, "--no-cache")
+                          ? ": without the previous build's cache, even unchanged sources give a new image"
+                          : ""));
     else
         print_once(t, true,
                    xstrdup("every user of a unit's machines can read its built image: keep secrets out of "

@@ -140,6 +140,8 @@ static int add_pod_file(const struct reader *rd, struct local_file *local)
                             rd->err);
     if (r < 0)
         return streq(local->path, rd->unit->path) ? r : err_prefix(rd->err, r, "%s", name);
+    if (local->image != NULL && quadlet_kind_of(rd->unit->path) == QUADLET_POD)
+        platform_keep(rd->unit->file, local->file);
     manifest_set_in_unit(local->file, local->tree.manifest.count > 0 ? local->tree.hash : NULL);
     add_text(rd, name, local->file);
     return 0;
@@ -175,8 +177,6 @@ static int add_pod(const struct reader *rd, const struct strlist *paths)
     }
     for (size_t i = 0; i < paths->count; i++) {
         r = r < 0 ? r : add_pod_file(rd, files[i]);
-        if (r == 0 && files[i]->image != NULL && quadlet_kind_of(rd->unit->path) == QUADLET_POD)
-            platform_keep(rd->unit->file, files[i]->file);
         local_file_free(files[i]);
     }
     return r;

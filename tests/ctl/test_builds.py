@@ -38,7 +38,8 @@ def test_a_build_file_becomes_the_command(b: Bench) -> None:
             "SetWorkingDirectory=file\nFile=src/Containerfile": ["<d/src/.>"],
             "SetWorkingDirectory=unit\nFile=src/Containerfile": ["<--file=d/src/Containerfile><d/.>"],
             "File=Containerfile": ["<--file=d/src/Containerfile><d/src>"],
-            'BuildArg="A=x y" GIT_TOKEN=t GIT_PW=p': ["=A><--build-arg=GIT_TOKEN><--build-arg=GIT_PW>", "\nA=x y\n", "\nGIT_TOKEN=t\n"],
+            'BuildArg="A=x y" GIT_TOKEN=t GIT_PW=p': [
+                "=A><--build-arg=GIT_TOKEN><--build-arg=GIT_PW>", "\nA=x y\n", "\nGIT_TOKEN=t\n"],
             "BuildArg=LD_AUDIT=a UNSET": ["<--build-arg=LD_AUDIT=a><d/src>"],
             "Label=a=1\nLabel=\nLabel=b=2\nTLSVerify=no": ["Containerfile><--label=b=2><--tls-verify=false>"],
             "Secret=id=a,src=token": ["/d/token>"]}.items():
@@ -91,7 +92,8 @@ def test_a_released_container_is_not_built(b: Bench) -> None:
 
 
 def composed(b: Bench, build: str, *parts: str, more: str = "", ignored: str = "") -> str:
-    given(b, {"compose.yaml": f"name: shop\nservices:\n  web:\n    image: acme/app\n    build: {{context: src, {build}}}\n{more}\n"
+    given(b, {"compose.yaml": f"name: shop\nservices:\n  web:\n    image: acme/app\n    build: {{context: src, {build}}}\n"
+                              f"{more}\n"
                               "secrets: {a: {file: src/keys/a}, b: {environment: TOKEN}, c: {environment: UNSET}}\n",
               ".env": "TOKEN=hush\nA='a $b'\n", "src/keys/a": "", "src/.dockerignore": ignored})
     return refused(b, *parts, builder="docker", source="d/compose.yaml")

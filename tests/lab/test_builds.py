@@ -123,6 +123,7 @@ def check_releases(site: Site) -> None:
 
     said = site.ctl("apply")
     assert sent_bytes(said) < MIB / 16 and "that is a release" in said and site.page() == "two", said
+    assert ".images/" not in said and "unchanged sources" not in said, said
     site.cluster.ctl(site.caller, "rollback", site.unit, timeout=180)
     assert site.page() == "one"
     site.ctl("apply")
@@ -217,6 +218,7 @@ def check_compose(cluster: Cluster, base: str, builder: str) -> None:
         f"FROM {base}\nARG TEXT\nRUN --mount=type=secret,id=token grep -q cret /run/secrets/token && echo $$TEXT >/page")}
     project = Project(cluster, builder, {"web": {"build": build, "image": "shop", **keys}, "db": {"image": base, **keys},
                                          "worker": {"image": "shop:latest", **keys}}, secrets={"token": {"environment": "TOKEN"}})
+    cluster.ctl(cluster.hosts[0], "set", "service_network=10.96.0.0/16")
     apply = f"TOKEN=s3cret FLEETCTL_BUILDER={builder} fleetctl apply compose.yaml"
     project.run(f"TEXT=one {apply}", 0, "Built web; sent")
     before = project.containers()

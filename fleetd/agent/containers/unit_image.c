@@ -135,7 +135,10 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
     if (result == PREPARE_FAILED) /* The advice comes first, because a long reason is cut. */
         return prepare_fail(p, "no image%s (%s)", pull_advice(p, &request, text), text);
     if (result != PREPARE_DONE)
-        return prepare_wait(p, "%s", text);
+        return prepare_wait(p, "%s",
+                            str_has_prefix(p->requirements->quadlet->image, QUADLET_SENT_DIRECTORY)
+                                ? "loading its image"
+                                : text);
     image_copy(&state->image, image_pull_image(state->pull));
     result = check_architecture(p, &state->image);
     if (request.resolves && result == PREPARE_DONE)

@@ -169,7 +169,10 @@ static void on_progress(const char *text, void *data)
 {
     const struct download *download = data;
 
-    set_status(download->tree, TREE_WAITING, "fetching %s: %s", download->entry->path, text);
+    set_status(download->tree, TREE_WAITING, "fetching %s: %s",
+               str_has_prefix(download->entry->path, IMAGES_DIRECTORY) ? "a layer of its image"
+                                                                       : download->entry->path,
+               text);
 }
 
 static void on_downloaded(int r, const char *why, void *data)

@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "base/alloc.h"
+#include "fleetd/api/files/check.h"
 #include "fleetd/api/units/rules.h"
 #include "fleetd/scheduler/discovery/host_names.h"
 #include "raftstore/registry/images/digests.h"
@@ -115,6 +116,23 @@ static void test_older_clusters_refuse_containers(void **state)
     command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
     command.change_units = &body;
     assert_int_equal(level_of_command(&command), FEATURE_LEVEL_CONTAINERS);
+}
+
+static void test_older_clusters_refuse_built_images(void **state)
+{
+    static const char text[] = "[Container]\nImage=dir:./a\n[X-Fleet-Quadlet]\nFile=web.container\n";
+    const struct world *world = *state;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+    struct registry *older = registry_new();
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    r = requirements_new(file, NULL);
+    assert_int_equal(r->era, REQUIREMENTS_REPLICATION);
+    assert_int_equal(api_files_check_size(older, MANIFEST_OLD_FILE_MAX, NULL), 0);
+    assert_int_equal(api_files_check_size(older, MANIFEST_OLD_FILE_MAX + 1, NULL), -EINVAL);
+    assert_int_equal(api_files_check_size(world->registry, MANIFEST_OLD_FILE_MAX + 1, NULL), 0);
+    registry_free(older);
 }
 
 static void has_podman(struct world *world, const char *id)
@@ -328,6 +346,7 @@ int main(void)
         NEWEST(test_a_container_name_of_another_unit_is_named),
         NEWEST(test_refusals),
         cmocka_unit_test(test_older_clusters_refuse_containers),
+        NEWEST(test_older_clusters_refuse_built_images),
         NEWEST(test_a_machine_with_podman_pulls),
         NEWEST(test_only_a_machine_that_fits_pulls),
         NEWEST(test_workers_confirm_a_pull),
