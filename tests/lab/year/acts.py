@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import subprocess
 import time
@@ -192,6 +193,30 @@ def rename(judge: Judge) -> None:
     old = judge.site.data_unit("blog")
     judge.run(f"mv blog/{old} blog/{old.replace('.', '-new.')}; fleetctl apply --prune blog/")
     judge.site.saved_at = None  # Without --from, a restore finds only the snapshots with the unit's present name.
+
+
+@act(overlaps=["change-leader"], seeds="112233")
+def release_from_source(judge: Judge) -> None:
+    version = judge.site.good_version["notes"] = judge.site.build("notes")
+    assert judge.site.get("notes", f"/before-{version}", "-X", "POST"), "notes does not store a note"
+    written_at = time.monotonic()
+    with judge.running(judge.site.prepare_release("notes", version)):
+        judge.meanwhile()
+    require_version(judge, "notes")
+    require_round(judge, "notes", written_at)
+    judge.site.notes.add(f"before-{version}")
+
+
+@act(["pages", "web"])
+def rename_in_compose(judge: Judge, name: str) -> None:
+    """The one would hide the data, and the other would double its writer."""
+    path = "notes/compose.yaml"
+    text = (judge.site.files / path).read_text()
+    judge.site.write(path, text.replace(name, "renamed"))
+    command = judge.run(f"FLEETCTL_BUILDER=podman fleetctl apply {path}", may_fail=True)
+    judge.require(2, command.status == 1 and ("--prune" if name == "web" else "--force") in command.output,
+                  f"renaming {name} is not refused with a remedy")
+    judge.site.write(path, text)
 
 
 # Passwords, certificates and alerts.
@@ -584,6 +609,16 @@ def reach_another_application(judge: Judge) -> None:
     judge.require(2, "refused" in said, f"the shop is not refused at the blog: {said}")
     judge.require(3, holds_within(SERVE_S, lambda: "Needs=-blog-web" in judge.site.shell("fleetctl status shop-web")),
                   "status does not explain the refusal")
+
+
+@act(seeds="112233")
+def read_metrics(judge: Judge) -> None:
+    def count() -> list[str]:
+        query = "count(timestamp(fleet_machine_used_memory_bytes) > time() - 30) + sum(up{job='proxies'})"
+        said = judge.site.shell(f'curl -sfm20 metrics.fleet.internal:9090/api/v1/query --data-urlencode "query={query}" || true')
+        return [series["value"][1] for series in json.loads(said)["data"]["result"]] if said else []
+
+    judge.require(3, holds_within(RECOVER_S, lambda: count() == ["6"]), "metrics does not follow three machines and proxies")
 
 
 @act(seeds="1")

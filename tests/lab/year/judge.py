@@ -129,7 +129,7 @@ class Judge:
                 or [f"{row['name']} is {row['state']}: {row['reason']}" for row in self.site.listed("list-applications")
                     if row["state"] != "running"]
                 or [f"the mirror of {row['unit']} is {row['state']}: {row['reason']}"
-                    for row in self.site.listed("list-mirrors shop/ blog/")
+                    for row in self.site.listed("list-mirrors shop/ blog/" + " notes/" * (not self.site.older_build))
                     if (row["state"], row["failover"]) != ("ready", "automatic")]
                 or [f"the proxy of {host.name} does not serve {site}" for host in self.site.servers for site in SITES
                     if not self.site.get(site, "/", "--resolve", f"{site}.test:443:{host.ip}")])
@@ -234,6 +234,11 @@ class Judge:
             else:
                 self.check_failover(site, lost, self.fault_at, complaint)
 
+    def check_notes(self) -> None:
+        if self.require(3, holds_within(SERVE_S, lambda: self.site.get("notes", "/")), "notes does not serve"):
+            lost = self.site.notes - set(self.site.get("notes", "/stored")["uploads"])
+            self.require(1, not lost, f"the notes {lost} are lost")
+
     def check_failover(self, site: str, lost: list[laws.Visit], fault_at: float, complaint: str) -> None:
         def is_told(receiver: str) -> bool:
             return any(unit in text and "failed over" in text and laws.reported_loss_s(text) == reported_s
@@ -256,6 +261,8 @@ class Judge:
             with self.without(*SITES):  # They are checked once, below.
                 self.run(command, may_fail=True)  # It cannot clean a removed machine.
         self.require_serving(3, "the end of all problems")
+        if self.site.notes:
+            self.check_notes()
         alerts_at = [at for at, _ in self.site.alerts(RECEIVERS[0], self.began)]
         for site in SITES:
             self.check_writes(site)

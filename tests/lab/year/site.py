@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import patience
+import prometheus
 from containers import Image, Registry, set_up_podman
 from fleet import Cluster
 from lab import Host, Lab
@@ -55,6 +56,7 @@ class Site:
         self.last_version = 0
         self.good_version = dict.fromkeys(SITES, 1)
         self.saved_at: float | None = None  # The start of the latest backup.
+        self.notes: set[str] = set()  # Those that have reached their mirror.
         self._visits: list[Visit] = []
         self._ledger_size = 0
 
@@ -101,18 +103,21 @@ class Site:
         """Returns the command that rolls the version out."""
         if site == "shop":
             return f"fleetctl release shop/ --tag={version}"
+        if site == "notes":
+            self.write("notes/Dockerfile", f"FROM {self.registry.address}/shop:1\nENV VERSION={version} FLAW={flaw}\n")
+            return "FLEETCTL_BUILDER=podman fleetctl apply notes/compose.yaml"
         self.write("blog/blog-web@.service.d/release.conf", f"[Service]\nEnvironment=VERSION={version} FLAW={flaw}\n")
         return "fleetctl apply blog/"
 
     def make_certificate(self, path: str, validity: str) -> None:
         self.shell(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=team {validity} "
-                   f"-addext subjectAltName=DNS:shop.test,DNS:blog.test -keyout - >{path}")
+                   f"-addext subjectAltName=DNS:shop.test,DNS:blog.test,DNS:notes.test -keyout - >{path}")
 
     # What fleet says.
 
     def data_unit(self, site: str) -> str:
         """The unit with the site's mirror."""
-        return "shop-web.service" if site == "shop" else next(self.files.glob("blog/blog-db*.service")).name
+        return next(self.files.glob("blog/blog-db*.service")).name if site == "blog" else f"{site}-web.service"
 
     def mirror(self, site: str) -> dict[str, Any]:
         return self.listed(f"list-mirrors {self.data_unit(site)}")[0]
@@ -164,6 +169,7 @@ class Site:
 
     def prepare(self, host: Host) -> None:
         set_up_podman([host])
+        host.install(prometheus.programs() / "prometheus", "/usr/bin/prometheus")
         host.write("/etc/containers/containers.conf.d/programs.conf", PROGRAMS)
         host.write("/etc/systemd/system/default-route.service", DEFAULT_ROUTE)
         host.write("/etc/fleet/fleet.conf.d/disk.conf", "metadata = disk=ssd\n")
@@ -214,13 +220,13 @@ class Site:
                    "fleetctl run --like=backup-data restic init; wait $!")
 
     def set_up_applications(self) -> None:
-        for site in SITES:
+        for site in (*SITES, "notes"):
             for path in (HERE / site).iterdir():
                 self.write(f"{site}/{path.name}", path.read_text().replace("REGISTRY", self.registry.address))
         self.write("blog/program.py", PROGRAM)
         self.prepare_release("blog", self.build("shop"))
         self.shell("fleetctl apply shop/ & fleetctl apply blog/; wait $!")
-        self.outside.write("/etc/hosts", f"{self.outside.read('/etc/hosts')}{ADDRESS} shop.test blog.test\n")
+        self.outside.write("/etc/hosts", f"{self.outside.read('/etc/hosts')}{ADDRESS} shop.test blog.test notes.test\n")
         self.outside.write(TRUSTED, self.shell("openssl x509 -in valid.pem"))
         self.outside.write(LEDGER, "")
         start_program(self.outside, "visitor", (HERE / "visitor.py").read_text())
@@ -229,3 +235,5 @@ class Site:
         self.set_up_cluster()
         self.set_up_addons()
         self.set_up_applications()
+        if not self.older_build:
+            self.shell(f"fleetctl add --now metrics; {self.prepare_release('notes', 1)}")

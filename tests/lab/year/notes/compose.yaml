@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+services:
+  web:
+    build: .
+    command: /usr/bin/python3 /program.py serve uploads
+    restart: always
+    expose: [8080]
+    volumes: ["pages:/uploads"]
+    x-fleet: {Publish: "https://notes.test", MirrorIntervalSec: 30s, FailoverMaxLossSec: 3min, FailoverDelaySec: 0}
+volumes: {pages: {}}
