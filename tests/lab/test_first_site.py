@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/guide/first-site.md as a whole, from a laptop with Docker, on servers with only a base system."""
+
+from __future__ import annotations
+
+import json
+import time
+
+from containers import Image, Registry
+from docker import give_docker
+from fleet import Cluster
+from internet import NAME, Internet, delegation, give_tunnels
+from lab import Lab, wait_until
+from pages import example
+from publishing import ROOT, Pebble
+from real_applications import PATH, real_image
+from s3 import S3, SECRETS
+from servers import HOME, apt_install, laptop, rent, rented
+from software_layers import layers_of
+from test_alerts import Receiver
+from test_three_commands import ADDONS, PROXY
+from testing import lab_test
+
+TOPIC = "survive"
+PAGE = "first-site.md"
+WEB = """
+import contextlib, http.server, os, psycopg2
+class Orders(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        login = {"host": os.environ["DB_HOST"], "user": "postgres", "password": os.environ["DB_PASSWORD"]}
+        with contextlib.closing(psycopg2.connect(**login)) as db, db, db.cursor() as sql:
+            sql.execute("CREATE TABLE IF NOT EXISTS orders (); INSERT INTO orders SELECT WHERE %s; TABLE orders",
+                        [self.command == "POST"])
+            count = sql.rowcount
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b"Orders: %d" % count)
+    do_POST = do_GET
+http.server.ThreadingHTTPServer(("", 8080), Orders).serve_forever()
+"""
+
+
+class World:
+    """The servers, and the stand-ins for what the page takes from the internet."""
+
+    def __init__(self, lab: Lab) -> None:
+        *servers, outside = lab.hosts
+        rent(lab, "trixie", [*PROXY, *ADDONS])
+        give_docker(outside, compose=False)
+        outside.run(["chown", "alice", "/run/docker.sock"])
+        registry = Registry(outside)
+        registry.push("library/postgres:17", real_image("postgres"))
+        self.python = registry.push("python:3", Image("", config={"Env": [PATH]},
+                                                      base=[path.read_bytes() for path in layers_of("orders")]))
+        self.ca, self.s3, self.receiver = Pebble(outside), S3(outside), Receiver(Cluster(lab, hosts=servers))
+        self.ca.point(NAME, servers[0].ip)
+        Internet(outside, delegation(servers))
+        for host in servers:
+            apt_install(host, "--no-install-recommends", "wireguard-go")
+            give_tunnels(host)
+            host.write("/etc/ssl/certs/s3.pem", self.s3.certificate)
+            host.write("/etc/containers/registries.conf.d/lab.conf",
+                       f'[[registry]]\nprefix = "docker.io"\nlocation = "{registry.address}"\ninsecure = true\n')
+
+
+@lab_test(tier="long", hosts=4, systems=rented("trixie", 3), deadline_s=2400)
+def test_from_bare_servers_to_a_power_cut(lab: Lab) -> None:
+    def follow(words: str, replace: dict[str, str] = {}, **secrets: str) -> str:
+        return laptop(lab, " ".join(["cd shop;", *map("=".join, secrets.items()), example(PAGE, words, replace)]))
+
+    def visit(method: str = "GET") -> str:
+        return lab.node4.run(["curl", "-sfm10", "-X", method, "--cacert", ROOT, f"https://{NAME}/"], check=False).stdout
+
+    world = World(lab)
+    laptop(lab, "mkdir shop")
+    for name, text in {"compose.yaml": example(PAGE, "x-fleet"), ".env": "DB_PASSWORD=a-long-one\n", ".dockerignore": ".env\n",
+                       "Dockerfile": f'FROM {world.python}\nCOPY web.py /\nENTRYPOINT ["python3", "/web.py"]\n',
+                       "web.py": WEB}.items():
+        lab.node4.write(f"{HOME}/shop/{name}", text)
+    follow("fleetctl setup")
+    follow("--now mesh")
+    follow("--now publish", {"ACME_SERVER=letsencrypt": " -E ".join(world.ca.settings.split())})
+    follow("--now dns")
+    assert f"Published https://{NAME}" in follow("fleetctl apply")
+    wait_until(visit, 180, "the site with its certificate")
+    assert visit("POST") == "Orders: 1"
+    ordered_at = time.monotonic()
+    repository = {"s3:https://s3.example.com/backups": f"{world.s3.url}/fleet -E RESTIC_PASSWORD"}
+    assert "shop-db.service is saved" in follow("--now backup", repository, **SECRETS)
+    follow("--now alerts", WEBHOOK_URL=f"{world.receiver.url}/hook")
+
+    [mirror] = wait_until(lambda: json.loads(laptop(lab, "fleetctl list-mirrors -o json shop-db")), 120, "a copy with the order",
+                          accept=lambda rows: rows[0]["failover"] == "automatic"
+                          and rows[0]["ageSeconds"] + 5 < time.monotonic() - ordered_at)
+    lab.host(mirror["home"]).power_cut()
+    assert wait_until(visit, 180, "the site without the database's home") == "Orders: 1"
+    world.receiver.wait(f"{mirror['home']} is lost", deadline_s=180)
