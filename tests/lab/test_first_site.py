@@ -1,24 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/guide/first-site.md as a whole, from a laptop with Docker, on servers with only a base system."""
+"""docs/guide/first-site.md as a whole, from a laptop with Docker, on servers that have the distribution's packages."""
 
 from __future__ import annotations
 
 import json
 import time
 
-from containers import Image, Registry
+from containers import Image, Registry, set_up_podman
 from docker import give_docker
 from fleet import Cluster
 from internet import NAME, Internet, delegation, give_tunnels
 from lab import Lab, wait_until
+from packages import like_a_server
 from pages import example
 from publishing import ROOT, Pebble
 from real_applications import PATH, real_image
 from s3 import S3, SECRETS
-from servers import HOME, apt_install, laptop, rent, rented
+from servers import HOME, create_user, give_tarball, laptop
 from software_layers import layers_of
 from test_alerts import Receiver
-from test_three_commands import ADDONS, PROXY
+from test_remote import FOLDER, serve_ssh
 from testing import lab_test
 
 TOPIC = "survive"
@@ -45,7 +46,9 @@ class World:
 
     def __init__(self, lab: Lab) -> None:
         *servers, outside = lab.hosts
-        rent(lab, "trixie", [*PROXY, *ADDONS])
+        set_up_podman(servers)
+        key = create_user(lab, "".join(f"{host.name} {serve_ssh(host)}\n" for host in servers))
+        give_tarball(lab)
         give_docker(outside, compose=False)
         outside.run(["chown", "alice", "/run/docker.sock"])
         registry = Registry(outside)
@@ -56,15 +59,16 @@ class World:
         self.ca.point(NAME, servers[0].ip)
         Internet(outside, delegation(servers))
         for host in servers:
-            apt_install(host, "--no-install-recommends", "wireguard-go")
+            host.write(f"{FOLDER}/authorized", key)
+            like_a_server(host)
             give_tunnels(host)
             host.write("/etc/ssl/certs/s3.pem", self.s3.certificate)
             host.write("/etc/containers/registries.conf.d/lab.conf",
                        f'[[registry]]\nprefix = "docker.io"\nlocation = "{registry.address}"\ninsecure = true\n')
 
 
-@lab_test(tier="long", hosts=4, systems=rented("trixie", 3), deadline_s=2400)
-def test_from_bare_servers_to_a_power_cut(lab: Lab) -> None:
+@lab_test(tier="long", hosts=4, deadline_s=2400)
+def test_from_setup_to_a_power_cut(lab: Lab) -> None:
     def follow(words: str, replace: dict[str, str] = {}, **secrets: str) -> str:
         return laptop(lab, " ".join(["cd shop;", *map("=".join, secrets.items()), example(PAGE, words, replace)]))
 
