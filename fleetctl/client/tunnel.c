@@ -110,7 +110,8 @@ const char *tunnel_path(const struct tunnel *t)
 
 void tunnel_ignore_keys(struct tunnel *t)
 {
-    t->ignores_keys = true;
+    /* Not for another thread than the main one: PR_SET_PDEATHSIG would end ssh with that thread. */
+    t->ignores_keys = gettid() == getpid();
 }
 
 /* ---- ending ---- */

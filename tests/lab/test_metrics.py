@@ -147,6 +147,7 @@ def test_who_reads_and_how_the_history_moves(cluster: Cluster) -> None:
 
     local = Reader(leader, "local")
     local.wait_for('"3"')
+    shop.ctl("set", "host_role=viewer")  # The lab asks each host for the machines.
     cluster.add(outsider)
     shop.wait_value(MACHINES, 4)
 
