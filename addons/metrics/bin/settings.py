@@ -32,7 +32,7 @@ def scraped(settings: Mapping[str, str]) -> dict[str, tuple[str, str, str]]:
 
 def configuration(settings: Mapping[str, str], source: str, key: str) -> dict[str, Any]:
     """'source' is the address of source.py, which needs the key."""
-    login = {"authorization": {"credentials": key}}
+    login: dict[str, Any] = {"authorization": {"type": "Bearer", "credentials": key}}  # Discovery in 2.42 has no default type.
 
     def instances(service: str, port: str) -> list[dict[str, Any]]:
         return [{"url": f"http://{source}/targets/{service}/{port}", "refresh_interval": "15s", **login}]
