@@ -22,8 +22,8 @@
 
 #define PAUSE_MIN_MS 50u
 #define PAUSE_MAX_MS 2000u
-#define COSTLY_MS \
-    500u /* A longer check gets a fifth of the time, because it shares the container's limits. */
+/* A longer check gets a fifth of the time, because it shares the container's limits. */
+#define COSTLY_MS          500u
 #define STEADY_MS          1000
 #define TIMEOUT_DEFAULT_MS 30000u
 #define TEXT_MAX           ((size_t)1 << 20)

@@ -18,6 +18,7 @@
 #include "fleetd/agent/containers/owned.h"
 #include "fleetd/agent/containers/service.h"
 #include "units/quadlet/flags.h"
+#include "units/restart.h"
 
 #define HEX(c) c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c
 #define ID_A   HEX("aa")
@@ -330,6 +331,19 @@ static void the_command_gets_inner_ports_and_the_stop_time(void **state)
     }
 }
 
+static void start_checks_restart_no_stored_container(void **state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = stored(&(struct example){.text = WEB}),
+                                                *service = unit_file_new();
+    _cleanup_(unit_file_freep) struct unit_file *before =
+        parse("[Service]\nExecStart=podman run --sdnotify=healthy i\n");
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, "web.service");
+
+    container_amend(service, before, "web.service", file, r);
+    assert_has(unit_file_last(service, "Service", "ExecStartPre"), "/fleet-health starting ");
+    assert_int_equal(unit_difference(before, service), UNIT_DIFFERS_OUTSIDE);
+}
+
 static void only_a_bridge_without_the_option_loses_its_isolation(void **state)
 {
     INPUT(input, .text = WEB "Network=a.network\nNetwork=b.network\nNetwork=c.network\n",
@@ -531,6 +545,7 @@ int main(void)
         cmocka_unit_test(no_value_becomes_a_second_option),
         cmocka_unit_test(flags_have_one_form_and_end_at_the_image),
         cmocka_unit_test(the_command_gets_inner_ports_and_the_stop_time),
+        cmocka_unit_test(start_checks_restart_no_stored_container),
         cmocka_unit_test(only_a_bridge_without_the_option_loses_its_isolation),
         cmocka_unit_test(other_spellings_mean_the_same),
         cmocka_unit_test(the_service_stands_alone),
