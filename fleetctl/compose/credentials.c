@@ -132,8 +132,8 @@ static void compare(struct compose *c, const struct project_credential *credenti
         compose_object_at(
             c, d, credential->at, false,
             project_text(p, "%s differs from the cluster's credential %s", credential->target, name),
-            "to keep the cluster's value, leave the variable empty; to replace it, use --update-credentials, "
-            "after you have changed the password in any database");
+            "to keep that, give the same value, or a variable that is not set; to replace it, use "
+            "--update-credentials, after you have changed the password in any database");
     else if (record_has(d->stored, RECORD_SECRET, NULL) &&
              secrets_find_stored(d, credential->target) != NULL && !streq(credential->outline, "***") &&
              !record_has(d->stored, RECORD_SECRET, compose_credential_record(p, credential)))

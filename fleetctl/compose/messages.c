@@ -84,6 +84,7 @@ char *compose_reword(const char *message, void *project)
         {"in HostName=", "in hostname"},
         {"with the unit", "to the machines"},
         {" files/", " ./"},
+        {", or see podman-systemd.unit(5)", ""},
         {"add Volume=", "add to volumes "},
         {"or Tmpfs=", "or to tmpfs "},
         {"fleetctl set-credential and LoadCredential=", "the key secrets"},
