@@ -199,7 +199,7 @@ def check_restore(site: Site) -> None:
 def check_pod(site: Site) -> None:
     """Two members share one build, in a copy of the application."""
     write_quadlet(site.caller, f"{site.name}/all.pod", "[X-Fleet]", "MachineMetadata=role=server", "UpdateWatchSec=0")
-    for name, lines in {site.name: [], "worker": ["Exec=sleep 1d", "StopTimeout=0"]}.items():
+    for name, lines in {site.name: ["Exec=serve"], "worker": ["Exec=sleep 1d", "StopTimeout=0"]}.items():
         write_quadlet(site.caller, f"{site.name}/{name}.container", f"Image={site.name}.build", "Pod=all.pod", *lines)
     site.build_file(f"Arch={ARCHITECTURE}")
     site.unit = "pr-worker.service"
