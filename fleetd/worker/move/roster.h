@@ -64,8 +64,7 @@ uint64_t roster_digest(const struct roster *roster);
 /* The number of items with any of these flags. */
 size_t roster_count(const struct roster *roster, unsigned flags);
 
-/* Adds an item if the path has none. Its directory must have one. Earlier pointers to items become invalid.
- */
+/* Adds an item if the path has none. Its directory must have one. That may move all items. */
 struct item *roster_ensure(struct roster *roster, const char *path);
 /* Returns 'path'. The item must have a name. */
 char *roster_path(const struct roster *roster, size_t index, char path[static PATH_MAX]);

@@ -165,8 +165,7 @@ static bool read_backlogs(struct home *home)
     return is_listed;
 }
 
-/* After many changes, the next round updates the other slot in any case. So a later change finds little work.
- */
+/* After many changes, the next round updates the other slot in any case. That spares a later change. */
 static void extend_backlogs(const struct home *home, struct shadow_result *result)
 {
     for (size_t i = 0; i < home->count; i++) {
@@ -182,8 +181,7 @@ static void extend_backlogs(const struct home *home, struct shadow_result *resul
 }
 
 /* A round first checks the part of the shadows that it sends. A roster is saved only when the backlogs have
- * its changes.
- */
+ * its changes. */
 static int prepare_shadows(struct home *home, struct shadow_result *ret, struct err *err)
 {
     for (size_t i = 0; i < home->count; i++)

@@ -283,6 +283,7 @@ static void disturb(bool overflows)
 }
 
 bool __wrap_scan_is_recent(const struct stat *st, time_t synced_at);
+bool __real_scan_arm(int directory, const char *name);
 bool __wrap_scan_arm(int directory, const char *name);
 int __wrap_freeze_begin(struct freeze *freeze, const struct strlist *units, uint64_t limit_ms,
                         struct err *err);
@@ -343,9 +344,12 @@ static void shadows_equal_the_frozen_data(void **state)
     _cleanup_(closep) int data = open("data", O_RDONLY | O_CLOEXEC),
                           copy = open("copy", O_RDONLY | O_CLOEXEC);
     _cleanup_(listing_done) struct listing kept = {0};
-    struct hints *available = hints_begin(data);
+    struct hints *available;
     unsigned hinted = 0;
 
+    if (!__real_scan_arm(copy, "probe")) /* On a tmpfs, a write through mmap may set no ctime. */
+        skip();
+    available = hints_begin(data);
     seed = strtoull(getenv("SEED") ?: "1", NULL, 10);
     assert_int_equal(file_replace(data, "early", "", 1, 0600) ?: file_replace(data, "late", "", 1, 0600), 0);
     assert_int_equal(file_replace(data, "linked", "", 1, 0600) ?: link("data/linked", "other-name"), 0);
