@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import patience
-import prometheus
 from containers import Image, Registry, set_up_podman
 from fleet import Cluster
 from lab import Host, Lab
+from nights import give_programs
 from pages import DEFAULT_ROUTE
 from servers import create_user, give_tarball, laptop
 from test_alerts import Receiver
@@ -169,7 +169,7 @@ class Site:
 
     def prepare(self, host: Host) -> None:
         set_up_podman([host])
-        host.install(prometheus.programs() / "prometheus", "/usr/bin/prometheus")
+        give_programs(host)
         host.write("/etc/containers/containers.conf.d/programs.conf", PROGRAMS)
         host.write("/etc/systemd/system/default-route.service", DEFAULT_ROUTE)
         host.write("/etc/fleet/fleet.conf.d/disk.conf", "metadata = disk=ssd\n")
