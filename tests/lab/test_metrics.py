@@ -160,5 +160,5 @@ def test_who_reads_and_how_the_history_moves(cluster: Cluster) -> None:
     local.wait_for('"3"', at=recorded)
 
     second.power_cut()
-    assert cluster.wait_active("metrics.service", deadline_s=180) == [first]
+    wait_until(lambda: cluster.where("metrics.service") == [first], 180, "the add-on to return")
     shop.wait_value(f"count(timestamp(fleet_machine_used_memory_bytes) > {time.time()}) == 3", 3)
