@@ -219,25 +219,31 @@ def survive_a_power_cut(cluster: Cluster, application: Application) -> None:
     [heir] = wait_until(lambda: cluster.where_truly(web), 600, "the failover")
     application.url = f"http://{heir.ip}:{application.port}"
     application.check()
-    assert "rolled out" not in shell(host, f"fleetctl apply {application.file}")
-    shell(host, f"fleetctl stop --no-block {application.name}/")
-    home.boot()
+    shell(host, f"fleetctl diff {application.file}")
 
 
-@lab_test(tier="long", hosts=3, deadline_s=3000)
-def test_real_applications_run_from_their_files_and_survive(cluster: Cluster) -> None:
-    host, registry = cluster.hosts[0], with_addresses(cluster)
+def run_under_both(cluster: Cluster, application: Application) -> None:
+    host = application.host
+    keys = "MirrorIntervalSec: 20s, FailoverMaxLossSec: 10min, FailoverDelaySec: 5s, MachineOf: db"
     give_docker(host)
-    shell(host, f"fleetctl cordon {host.name}")
-    for application in (Orders(host, registry), Blog(host, registry)):
-        keys = "MirrorIntervalSec: 20s, FailoverMaxLossSec: 10min, FailoverDelaySec: 5s, MachineOf: db"
-        shell(host, f"sed -i '/^    image:/a\\    x-fleet: {{{keys}}}' {application.file}")
-        application.up()
-        application.add("old")
-        application.check()
-        docker(host, "compose", "-f", application.file, "down")
-        shell(host, f"rm -rf {application.name}/uploads; fleetctl apply --deadline=10min {application.file}")
-        survive_a_power_cut(cluster, application)
+    shell(host, f"sed -i '/^    image:/a\\    x-fleet: {{{keys}}}' {application.file}")
+    application.up()
+    application.add("old")
+    application.check()
+    docker(host, "compose", "-f", application.file, "down")
+    shell(host, f"rm -rf {application.name}/uploads; fleetctl cordon {host.name}")
+    shell(host, f"fleetctl apply --deadline=10min {application.file}")
+    survive_a_power_cut(cluster, application)
+
+
+@lab_test(tier="long", hosts=3, deadline_s=1800)
+def test_orders_run_from_their_file_and_survive(cluster: Cluster) -> None:
+    run_under_both(cluster, Orders(cluster.hosts[0], with_addresses(cluster)))
+
+
+@lab_test(tier="long", hosts=3, deadline_s=1800)
+def test_a_blog_runs_from_its_file_and_survives(cluster: Cluster) -> None:
+    run_under_both(cluster, Blog(cluster.hosts[0], with_addresses(cluster)))
 
 
 @lab_test(tier="long", hosts=1, deadline_s=900)
