@@ -101,14 +101,16 @@ stage_files()
     {
         find bin libexec install.sh -type d -o -printf '%p 755\n' # A copy of the tarball's files may have lost its modes.
         find etc lib share SHA256SUMS VERSION -type d -o -perm -u+x -printf '%p 755\n' -o -printf '%p 644\n'
-    } | sort >"$work/files"
-    while read -r file mode; do
+    } | sort >"$work/modes"
+    sort -b -k 2 SHA256SUMS | join -a 1 -2 2 "$work/modes" - >"$work/files" # check_host has verified these checksums.
+    while read -r file mode new; do
         choose_path "$file"
         if [ "${path#/etc/systemd/system/}" != "$path" ] && [ ! -L "$file" ]; then
             sed -E "s,/usr/(bin|libexec)/fleet,$prefix/\\1/fleet,g" "$file" >"$work/unit"
-            file=$work/unit
+            file=$work/unit new=''
         fi
-        new=$(checksum "$file") old=$(checksum "$path")
+        new=${new:-$(checksum "$file")} old=''
+        if [ -e "$path" ] || [ -L "$path" ]; then old=$(checksum "$path"); fi
         echo "$new $path" >>"$work/manifest"
         if [ "$new" = "$old" ]; then
             continue
