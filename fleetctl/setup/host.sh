@@ -156,7 +156,7 @@ step_open()
 
     firewall=$(active_firewall)
     [ -n "$firewall" ] || return 0
-    known=$("list_$firewall" && cat $own_rules 2>/dev/null || true)
+    known=$("list_$firewall"; cat $own_rules 2>/dev/null || true)
     for port in "${@:2}"; do
         ! grep -qwF "$port" <<<"$known" || continue
         "change_$firewall" add "$port" >/dev/null
