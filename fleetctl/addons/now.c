@@ -8,21 +8,43 @@
 #include "fleetctl/addons/directory.h"
 #include "fleetctl/addons/job.h"
 #include "fleetctl/credentials/set.h"
+#include "fleetctl/credentials/value.h"
+#include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
 #include "units/xfleet.h"
+
+/* A new repository accepts any password, so a typing error would show only at a restore. */
+static int ask_for_password(const char *name, struct strbuf *ret, struct err *err)
+{
+    _cleanup_(credential_value_done) struct strbuf again = {0};
+    int r;
+
+    print_error(
+        "Enter the existing password, or choose one if there is none. Keep a copy outside the cluster.");
+    r = credential_value_read(NULL, name, ret, err);
+    if (r >= 0)
+        r = credential_value_ask("The same again", &again, err);
+    if (r >= 0 && !streq(ret->text ?: "", again.text ?: ""))
+        return err_set(err, -EINVAL, "the two passwords differ, so none was stored: repeat the command");
+    return r;
+}
 
 /* 'value' NULL: asks for it. Replaces no value: another password would lock the cluster out of its backups.
  */
 static int store_secret(struct ctl *ctl, const struct addon *addon, const char *key, const char *value)
 {
     _cleanup_(freep) char *name = xasprintf("%s.%s", addon->name, key);
+    _cleanup_(credential_value_done) struct strbuf password = {0};
+    struct err err = {0};
     int code;
 
     if (value == NULL && !terminal_has_person())
         return ctl_error("Error: -E %s: the variable is not set here; export it, or use a terminal", key);
+    if (value == NULL && str_has_suffix(key, "_PASSWORD") && ask_for_password(name, &password, &err) < 0)
+        return ctl_error("Error: %s", err.text);
     ctl->options.only_new = true;
-    code = credential_set(ctl, name, value);
+    code = credential_set(ctl, name, value ?: password.text);
     if (code != CTL_EXIT_DONE && ctl_api_status(ctl->api) == 409)
         return ctl_error("add replaces no secret: use \"fleetctl set-credential %s\" for that", name);
     return code;

@@ -47,7 +47,7 @@ static int read_value(int fd, bool one_line, struct strbuf *ret, struct err *err
         if (n == 0)
             return 0;
         if (one_line && ret->text[ret->size - 1] == '\n') {
-            ret->size--;
+            ret->text[--ret->size] = '\0';
             return 0;
         }
     }

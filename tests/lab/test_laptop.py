@@ -117,8 +117,10 @@ def test_add_now_takes_the_first_backup(cluster: Cluster) -> None:
     command = example("backups.md", "add --now").strip()
     assert "RESTIC_PASSWORD is missing" in shell(host, command, 1)
     # The input stays open until the value is read, because its end would count as a second line.
-    person = "see() { until grep -qsE \"$1|Script done\" seen; do sleep 1; done; }; see 'not shown'; echo hush; see 'is set'"
-    said = shell(host, f"({person}) | script -qefc {shlex.quote(command)} seen")
+    person = "see() { until grep -qsE \"$1|Script done\" seen; do sleep 1; done; }; see 'not shown'; echo hush; see 'same again'"
+    typed = f"rm -f seen; ({person}; echo $again; see 'is set') | script -qefc {shlex.quote(command)} seen"
+    assert "passwords differ" in shell(host, f"again=hsuh; {typed}", 1)
+    said = shell(host, f"again=hush; {typed}")
     assert "Created the repository" in said and "hush" not in said + host.read("/root/backup/backup.env"), said
     assert len(snapshots(cluster)) == 1
     assert "add replaces no secret" in shell(host, f"RESTIC_PASSWORD=other {command} -E RESTIC_PASSWORD", 1)
