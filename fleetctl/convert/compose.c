@@ -89,6 +89,9 @@ static void read_project(struct project *p, const char *file_name, struct draft 
             return;
         placeholders_fill(p, node_child(service, "profiles"), false);
         if (is_active(p, service)) {
+            p->has_fleet_keys |= node_child(service, "x-fleet") != NULL;
+            if (p->ignores_fleet_keys)
+                node_clear(node_child(service, "x-fleet"));
             direct_prepare_service(p, service);
             add_service(p, service);
             continue;

@@ -84,6 +84,36 @@ static const char *read_machine_id(struct project *p)
     return project_strip(p, "", id, "\n");
 }
 
+static const char *first_fault(const struct project *p)
+{
+    return p->error ?: p->blockers.first != NULL ? p->blockers.first->name : NULL;
+}
+
+/* Version 3.1 ignored x-fleet, so a file that converts without that key must still convert. */
+static void convert_leniently(struct project *p, const char *file_name)
+{
+    _cleanup_(compose_done) struct project trial = {0};
+    struct project input = *p;
+    const char *warning;
+
+    compose_convert(p, file_name);
+    if (p->is_direct || !p->has_fleet_keys || first_fault(p) == NULL)
+        return;
+    input.ignores_fleet_keys = true;
+    input.texts = (struct strlist){0};
+    trial = input;
+    compose_convert(&trial, file_name);
+    if (first_fault(&trial) != NULL)
+        return;
+    warning = project_text(p, "%s; until then, x-fleet of all services is ignored", first_fault(p));
+    input.texts = p->texts; /* They include the input's. */
+    p->texts = (struct strlist){0};
+    compose_done(p);
+    *p = input;
+    name_set_add(&p->warnings, warning);
+    compose_convert(p, file_name);
+}
+
 void compose_load(struct project *p, const char *path)
 {
     const char *file_name = basename(path);
@@ -102,7 +132,7 @@ void compose_load(struct project *p, const char *path)
     }
     p->real_directory = project_keep(p, real);
     p->name = basename(real);
-    compose_convert(p, file_name);
+    convert_leniently(p, file_name);
 }
 
 /* Also creates the directories above 'path'. Appends all that is new to 'created'. */

@@ -93,6 +93,7 @@ struct project {
     struct name_map revived;
     const char *way_back; /* The commands that return to Docker's containers; NULL: none is changed. */
     bool needs_service_network, needs_proxies;
+    bool has_fleet_keys, ignores_fleet_keys; /* x-fleet */
 
     const char *file_name;
     const char *docker_name; /* The project's name in Compose, which allows underscores. */

@@ -137,3 +137,10 @@ def test_convert_reads_x_fleet(b: Bench) -> None:
     has(web, "Publish=http://a.test", "Publish=http://b.test", "UpdateOnFailure=pause", "Needs=-mail", "Needs=shop-db:db",
         "Replicas=1", "RestrictServices=no")
     assert "=rollback" not in web and "RestrictServices=yes" not in web
+
+
+def test_convert_only_warns_of_a_faulty_x_fleet(b: Bench) -> None:
+    plain = convert(b, "services: {web: {image: web}}")[0]
+    for value in ("trucks", "[a]", "{size: 3}", "{Publish: yes}", "{UpdateWatchSec: soon}"):
+        files, output = convert(b, f"services: {{web: {{image: web, x-fleet: {value}}}}}")
+        assert files == plain and "x-fleet of all services is ignored" in output, (value, output)
