@@ -37,7 +37,8 @@ def test_add_ons_stay_in_the_background(cluster: Cluster) -> None:
         assert len(tab.texts(card("Applications", "li"))) == 1
         tab.visit("#/events")
         tab.wait_text("the first version")
-        assert not [row for row in tab.texts("tr") if re.search("publish|metrics|run-", row) and "unit.changed" not in row]
+        rows = [row for row in tab.texts("tr") if re.search("publish|metrics|run-", row)]
+        assert all(re.search(r"unit\.(changed|stopped)", row) for row in rows), rows
         tab.visit("#/events?routine=yes")
         tab.wait_text("publish.metrics")
     shop.wait_value("count_over_time(proxy:fleet_response_seconds:mean[1h])", 3)

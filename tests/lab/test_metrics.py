@@ -120,6 +120,7 @@ def test_who_reads_and_how_the_history_moves(cluster: Cluster) -> None:
     assert_private(first, outsider)
     shop.wait_value(MACHINES, 3)
     recorded = time.time()
+    assert "Announce= opens" not in shop.ctl("events")
 
     test_remote.prepare(cluster)
     laptop = Reader(first, "laptop", f"--tunnel=root@{leader.ip}")

@@ -264,6 +264,8 @@ static void adopt_list(struct private_ports *self)
             add_machine(self, lines.items[i] + strlen(PORTS_MACHINE));
         else
             name_set_add(&self->entries, lines.items[i]);
+        if (str_has_prefix(lines.items[i], PRIVATE_ALWAYS))
+            i += 2; /* list_token() derives these lines. As entries, they would count as open ports. */
     }
 }
 

@@ -166,7 +166,8 @@ static bool is_of_addon(const struct registry *registry, const char *name)
  * run". */
 static bool is_routine(const struct registry *registry, const struct registry_event *event)
 {
-    const char *caller = str_has_prefix(event->user, "unit ") ? event->user + strlen("unit ") : "";
+    const char *caller =
+        str_has_prefix(event->user, USER_UNIT_PREFIX) ? event->user + strlen(USER_UNIT_PREFIX) : "";
     _cleanup_(freep) char *name = xstrndup(caller, strcspn(caller, " "));
 
     if ((event->kind == EVENT_CHANGED || event->kind == EVENT_STOPPED) && is_of_addon(registry, event->unit))

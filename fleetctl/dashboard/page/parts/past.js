@@ -108,9 +108,9 @@ async function loadChosen(scope, chosen, signal) {
 export function pastOf({ route, redraw }, scopeOf) {
   const chosen = route.params.get("period") ?? "";
   const scope = [route.section, route.name, route.params.get("applicationID")].join();
+  const extent = { lines: LINES_MAX, oldestFirst: route.params.has("first") };
   const shared = { cursor: {}, colours: new Map(), redraw };
-  let period = readPeriod(chosen);
-  let failure = "";
+  let [period, failure] = [readPeriod(chosen), ""];
   const often = { maxAgeMs: period.step > SCRAPE_MS ? REFRESH_MAX_MS : SCRAPE_MS, cause: () => null };
   const seldom = { maxAgeMs: period.range ? 4 * period.step : Infinity, cause: () => period.range === "hour" && period.to };
   // Its value says whether the cluster has the add-on. A failed stream is not tried each second, because it may cost an ssh login.
@@ -127,8 +127,7 @@ export function pastOf({ route, redraw }, scopeOf) {
     }
   }, often);
   const marks = new Resource((signal, overview) => loadMarks(scopeOf(overview), period, signal), often);
-  const oldestFirst = route.params.has("first");
-  const within = () => ({ lines: LINES_MAX, oldestFirst, sinceUsec: period.from * 1000, untilUsec: period.to * 1000 });
+  const within = () => ({ ...extent, sinceUsec: period.from * 1000, untilUsec: period.to * 1000 });
   const slow = new Resource((signal, overview) => {
     const pattern = `[0-9] ${backends(scopeOf(overview))} .* after `;
     return new Journal(PROXY, LINES_MAX, { ...within(), pattern }).read(signal);
