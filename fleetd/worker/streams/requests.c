@@ -20,8 +20,8 @@
 
 #define HELPER_SOCKET "/run/fleet-stream.sock" /* As in data/fleet-stream.socket. */
 #define CHECK_MS      5000u
-#define VIEWERS_MAX   32u /* Streams to ViewerPort=. Each has a process, and operators need the other slots. \
-                           */
+/* Streams to ViewerPort=. Each has a process, and operators need the other slots. */
+#define VIEWERS_MAX 32u
 
 struct far_end {
     struct stream_requests *requests;
