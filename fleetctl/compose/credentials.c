@@ -190,7 +190,9 @@ void compose_credentials_guard(struct compose *c)
     NAME_MAP_FOREACH (struct compose_unit, old, &c->before) {
         struct name_map secrets = {0};
 
-        secrets_list(p, old->successor != NULL && !old->successor->is_kept ? old->file : NULL, &secrets);
+        if (old->successor == NULL || old->successor->is_kept)
+            continue;
+        secrets_list(p, old->file, &secrets);
         NAME_MAP_FOREACH (struct variable, secret, &secrets)
             if (!keeps_value(c, old->successor, secret->value, name_map_name(secret)))
                 compose_object_to_loss(

@@ -32,10 +32,10 @@
 
 /* Each field has a NUL behind it. The check has one for each of its words. */
 enum { FIELD_PID, FIELD_NETWORK, FIELD_PORTS, FIELD_TIMEOUT, FIELD_CHECK };
-#define INSPECT_FORMAT                                                                                     \
-    "--format={{printf \"%d%c%s%c%v%c\" .State.Pid 0 .HostConfig.NetworkMode 0 .NetworkSettings.Ports 0}}" \
-    "{{with .Config.Healthcheck}}{{printf \"%d%c\" .Timeout.Milliseconds 0}}"                              \
-    "{{range .Test}}{{printf \"%s%c\" . 0}}{{end}}{{end}}"
+static char inspect_format[] =
+    "--format={{printf \"%d%c%s%c%v%c\" .State.Pid 0 .HostConfig.NetworkMode 0 .NetworkSettings.Ports 0}}"
+    "{{with .Config.Healthcheck}}{{printf \"%d%c\" .Timeout.Milliseconds 0}}"
+    "{{range .Test}}{{printf \"%s%c\" . 0}}{{end}}{{end}}";
 
 struct container {
     char *id; /* NULL: it has not started yet. */
@@ -131,7 +131,7 @@ static bool inspect(struct container *c)
     bool is_script;
     size_t first;
 
-    if (!run(ARGUMENTS("podman", "container", "inspect", INSPECT_FORMAT, "--", c->id), '\0', &fields) ||
+    if (!run(ARGUMENTS("podman", "container", "inspect", inspect_format, "--", c->id), '\0', &fields) ||
         fields.count <= FIELD_CHECK || streq(fields.items[FIELD_CHECK], "NONE") ||
         parse_uint64(fields.items[FIELD_PID], 1, INT_MAX, &c->pid) < 0 ||
         parse_uint64(fields.items[FIELD_TIMEOUT], 0, UINT64_MAX, &c->timeout_ms) < 0)
