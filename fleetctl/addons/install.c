@@ -130,7 +130,7 @@ static int run_on_group(struct ctl *ctl, const struct task *task, json_t *machin
             strlist_add(&ids, ctl_api_text(machine, "id"));
             hostname = ctl_api_text(machine, "hostname");
         } else {
-            print_warning("%s takes no jobs now, so it is left out: run \"fleetctl apply --install\" "
+            print_warning("skipping %s, which takes no jobs now: run \"fleetctl apply --install\" "
                           "when it is back",
                           ctl_api_text(machine, "hostname"));
         }

@@ -241,7 +241,7 @@ static void add_build(struct draft *d, struct node *build, const char *image)
                    "these sources",
                    d->node->key);
     else
-        project_fail(p, build->at, "%s has ReleasedBy, so it is not built: add \"image: REGISTRY/NAME:TAG\"",
+        project_fail(p, build->at, "ReleasedBy disables the build of %s: add \"image: REGISTRY/NAME:TAG\"",
                      d->node->key);
     if (p->recipes != NULL && !is_released(d))
         check_bases(d, build);
