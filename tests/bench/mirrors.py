@@ -6,10 +6,8 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import re
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -24,6 +22,7 @@ sys.path[:0] = [str(LAB), str(LAB / "harness")]
 
 from fleet import Cluster, helpers_directory  # type: ignore[import]  # noqa: E402
 from lab import Host, Lab, exit_on_signals, wait_until  # type: ignore[import]  # noqa: E402
+from test_mirror_lists import begin_comparison, change_note, mount_disk  # type: ignore[import]  # noqa: E402
 from test_mirrors import complete_slot, sent_bytes, wait_rounds  # type: ignore[import]  # noqa: E402
 from test_moves import DB, ctl, postgres_script, sh, write  # type: ignore[import]  # noqa: E402
 
@@ -34,6 +33,7 @@ TIMES = "TIMEFORMAT='%R %U %S'"
 # Records the times of each round's sender and receiver. A round waits while /run/hold exists.
 WRAPPER = f"""#!/bin/bash
 {TIMES}
+test $1 = 12 && until read -t 0; do sleep 0.05; done
 test $1 = 12 && {{ {{ time $0.real "$@" 2>&3; }} 3>&2 2>>/run/rounds; exit; }}
 test $1 = 11 || exec $0.real "$@"
 while test -e /run/hold; do : >/run/held; sleep 0.1; done
@@ -80,10 +80,14 @@ def mirrored(cluster: Cluster, *service: str, interval: str = "1s", directory: s
     return cluster.wait_active(DB)[0]
 
 
-@contextmanager
-def rounds_held(home: Host) -> Iterator[None]:
+def hold_rounds(home: Host) -> None:
     sh(home, "rm -f /run/held; touch /run/hold")
     wait_until(lambda: (home.root / "run/held").exists(), 600, "the next round")
+
+
+@contextmanager
+def rounds_held(home: Host) -> Iterator[None]:
+    hold_rounds(home)
     yield
     sh(home, "rm /run/hold")
     wait_until(lambda: not (home.root / "run/held").exists(), 60, "the round to begin")
@@ -147,20 +151,6 @@ def reflinks(cluster: Cluster, size_mb: int) -> bool:
     pause_s, floor_s, _ = change_and_measure(cluster, home, data, f"sync {data}/large")
     return report(f"the pause with reflinks, {size_mb} MiB of changed files",
                   f"{pause_s * 1000:.0f} ms; the sync: {floor_s * 1000:.0f} ms", pause_s <= floor_s + 0.1)
-
-
-def mount_disk(host: Host, kind: str, size_mb: int, *options: str) -> None:
-    """The loop device goes with the host's mounts."""
-    image = host.root / f"var/lib/{DISK}/{kind}.img"
-    with open(image, "wb") as file:
-        file.truncate(size_mb << 20)
-    subprocess.run([f"mkfs.{kind}", "-q", *options, image], check=True)
-    device = subprocess.run(["losetup", "--find", "--show", image], check=True, text=True, capture_output=True).stdout.strip()
-    try:
-        number = os.stat(device).st_rdev
-        sh(host, f"mknod /dev/$0 b {os.major(number)} {os.minor(number)} && mkdir /var/lib/$0 && mount /dev/$0 /var/lib/$0", kind)
-    finally:
-        subprocess.run(["losetup", "--detach", device], check=True)
 
 
 def pgbench(cluster: Cluster, size_mb: int) -> bool:
@@ -256,12 +246,12 @@ def launchers(host: Host) -> list[Path]:
 
 
 def memory_of_round(host: Host) -> int:
-    """The private memory of the rounds' processes, and their files in /run."""
+    """The anonymous memory of the rounds' processes, and their files in /run. A page that forks share counts once."""
     total = 0
     for procs in launchers(host):
         for pid in procs.read_text().split():
             with suppress(OSError, IndexError):
-                total += int(re.findall(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024
+                total += int(re.findall(r"Pss_Anon:\s*(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text())[0]) * 1024
     for path in host.root.glob("run/fleet/moves/*"):
         with suppress(OSError):
             total += path.stat().st_size
@@ -279,7 +269,7 @@ def one_round(cluster: Cluster, home: Host, mirror: Host) -> Round:
     deadline = time.monotonic() + 1800
     while len(times(home)) == count and time.monotonic() < deadline:
         memory = max(memory, memory_of_round(home) + memory_of_round(mirror))
-        time.sleep(0.05)
+        time.sleep(0.1)
     size = sent_bytes(home) + sent_bytes(mirror) - before
     wait_until((home.root / "run/held").exists, 600, "the next round")
     copy = complete_slot(mirror, "ext4/")
@@ -287,24 +277,34 @@ def one_round(cluster: Cluster, home: Host, mirror: Host) -> Round:
     return Round(last_pause_s(cluster), times(home)[-1][0], sum(times(home)[-1][1:] + times(mirror)[-1][1:]), size, memory)
 
 
-def rounds_beside(cluster: Cluster, files: int) -> tuple[float, list[Round], float]:
-    """Returns the pause with one file, five rounds beside that many unchanged files, and the processor time of find."""
+def beside_uploads(cluster: Cluster, files: int) -> tuple[Host, Host, float, list[Round]]:
+    """Returns the home, the mirror, the pause with one file, and the two rounds that fill the slots. The next one is held."""
     for host in cluster.hosts:
         mount_disk(host, "ext4", 8192, "-N", str(3 * files))
     home = mirrored(cluster, directory="ext4/db")
     mirror = wait_rounds(cluster, 1)
-    with rounds_held(home):
-        alone_s = median(one_round(cluster, home, mirror).pause_s for _ in range(3))
-        home.run(["python3", "-c", MAKE_UPLOADS, UPLOADS, str(files)], timeout=1800)
-        first = [one_round(cluster, home, mirror) for _ in range(4)]  # They fill both slots.
-        print(f"the first rounds of {files:,} files: "
-              + ", ".join(f"{each.elapsed_s:.0f} s in {each.memory / 1e6:.0f} MB" for each in first), flush=True)
-        pairs = [(one_round(cluster, home, mirror), times_of(home, f"find {UPLOADS} -printf '%s %C@'")[1]) for _ in range(5)]
-    return alone_s, [each for each, _ in pairs], median(floor for _, floor in pairs)
+    hold_rounds(home)
+    alone_s = median(one_round(cluster, home, mirror).pause_s for _ in range(3))
+    home.run(["python3", "-c", MAKE_UPLOADS, UPLOADS, str(files)], timeout=1800)
+    time.sleep(3)  # The pause copies all files that are more recent.
+    return home, mirror, alone_s, [shown(f"the {which} round of {files:,} files", one_round(cluster, home, mirror))
+                                   for which in ("first", "second")]
+
+
+def shown(what: str, each: Round) -> Round:
+    print(f"{what}: {each.elapsed_s:.1f} s, {each.processor_s:.1f} s of processor time, {each.memory / 1e6:.0f} MB, "
+          f"a pause of {each.pause_s * 1000:.0f} ms", flush=True)
+    return each
+
+
+def find_s(home: Host) -> float:
+    return times_of(home, f"find {UPLOADS} -printf '%s %C@'")[1]
 
 
 def uploads(cluster: Cluster, size_mb: int) -> bool:
-    alone_s, rounds, floor_s = rounds_beside(cluster, 200_000)
+    home, mirror, alone_s, _ = beside_uploads(cluster, 200_000)
+    rounds, floors = zip(*((one_round(cluster, home, mirror), find_s(home)) for _ in range(5)))
+    floor_s = median(floors)
     pause_s, _, spent_s, size, _ = (median(column) for column in zip(*rounds))
     return all([report("the pause of a round, 200,000 files of which one changes",
                        f"{pause_s * 1000:.0f} ms; with one file: {alone_s * 1000:.0f} ms", pause_s <= 2 * alone_s + 0.05),
@@ -314,11 +314,16 @@ def uploads(cluster: Cluster, size_mb: int) -> bool:
 
 
 def million(cluster: Cluster, size_mb: int) -> bool:
-    _, rounds, floor_s = rounds_beside(cluster, 1_000_000)
-    pause_s, elapsed_s, _, _, memory = (max(column) for column in zip(*rounds))
-    return report("a round, 1,000,000 files of which one changes",
-                  f"{elapsed_s:.1f} s of an interval of 30 s; find: {floor_s:.1f} s; a pause of {pause_s * 1000:.0f} ms; "
-                  f"{memory / 1e6:.0f} MB on both hosts", elapsed_s < 30 and memory < 200e6)
+    """The last round is the longest listed one: it has two intervals of the daily comparison, and the search for damage."""
+    home, mirror, _, first = beside_uploads(cluster, 1_000_000)
+    rounds = [shown("a usual round", one_round(cluster, home, mirror))]
+    begin_comparison(mirror, 60)
+    change_note(mirror, verify_ms=0)
+    rounds.append(shown("a round with all checks", one_round(cluster, home, mirror)))
+    elapsed_s, memory = max(each.elapsed_s for each in rounds), max(each.memory for each in first + rounds)
+    return report("1,000,000 files of which one changes",
+                  f"at most {elapsed_s:.1f} s of an interval of 30 s; find: {find_s(home):.1f} s; "
+                  f"at most {memory / 1e6:.0f} MB on both hosts", elapsed_s < 30 and memory < 200e6)
 
 
 OUTAGE_PARTS = ("uploads",)  # The first copy of "million" takes too long.

@@ -13,7 +13,7 @@ import page_cache
 from containers import Image, give_podman
 from fleet import Cluster, helpers_directory
 from lab import Host, Lab, wait_until
-from test_mirrors import AUTOMATIC, ask, complete_slot, problem, sent_bytes, wait_rounds
+from test_mirrors import AUTOMATIC, ask, problem, sent_bytes, wait_rounds
 from test_moves import DB, ctl, sh, write
 from test_versions import LEVEL_13, lead_from, previous_build, start_old, switch
 from testing import lab_test
@@ -238,7 +238,7 @@ def test_damage_is_repaired(cluster: Cluster) -> None:
     wait_whole()
 
     home.power_cut()
-    sh(mirror, spoil, complete_slot(mirror, "containers/"))
+    sh(mirror, spoil, f"{work}/*")
     wait_until(lambda: cluster.ctl(mirror, "confirm-lost", home.name), 60, "the home to be lost")
     wait_until(lambda: cluster.ctl(mirror, "move", "--mirror", "--dry-run", DB), 30, "the leader to find the copy")
     ctl(cluster, "move", "--mirror", "--dry-run", DB, says="damaged")

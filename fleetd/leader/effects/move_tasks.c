@@ -63,6 +63,18 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
                        progress_of(json));
 }
 
+/* MoveTask.forces. For a round, it demands a search for damage, because a switchover installs the copy. */
+static bool forces(const struct registry *registry, const struct registry_move *move, enum move_task task)
+{
+    if (task != MOVE_TASK_RECEIVE_ROUND)
+        return task == MOVE_TASK_CHECK_TARGET && start_prepares_data(registry, &move->group);
+    for (const struct registry_move *other = registry_open_moves(registry); other != NULL;
+         other = other->next)
+        if (other->kind == MOVE_SWITCHOVER && other->mirror_id == move->id && move_awaits_commit(other))
+            return true;
+    return false;
+}
+
 static int ask(struct asked *asked, const struct effect *effect, struct err *err)
 {
     static const uint8_t no_key[FINGERPRINT_SIZE];
@@ -81,7 +93,7 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     registry_fill_move_query(registry, move, &task, &query);
     task.tag = effect->move_tag;
     task.generation = effect->move_generation;
-    task.forces = effect->move_task == MOVE_TASK_CHECK_TARGET && start_prepares_data(registry, &move->group);
+    task.forces = forces(registry, move, effect->move_task);
     if (effect->move_task == MOVE_TASK_CHECK_TARGET ||
         (effect->move_task == MOVE_TASK_RECEIVE && move->phase == MOVE_COPYING))
         start_needs_find(registry, &move->group, true, &needs);

@@ -80,8 +80,7 @@ static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_beg
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err)
 {
     return scan_tree(scan, copy, err)
-               ?: check_growth(copy, size, scan->disk_bytes, scan->changed.size > 0 || scan->only != NULL,
-                               err);
+               ?: check_growth(copy, size, scan->disk_bytes, scan->count > 0 || scan->only != NULL, err);
 }
 
 /* A copy must not take the space that the units need. A pause has no time for this, and copies little. */

@@ -126,11 +126,17 @@ size_t roster_count(const struct roster *roster, unsigned flags)
     return count;
 }
 
+void roster_doubt_slices(struct roster *roster, uint64_t first, uint64_t end)
+{
+    for (struct item *item = roster->items; item < roster->items + roster->count && first < end; item++)
+        if (item->key % ROSTER_SLICES >= first && item->key % ROSTER_SLICES < end)
+            item->flags |= ITEM_STALE;
+}
+
 void roster_forget_copy(struct roster *roster)
 {
     roster->knows_copy = false;
-    for (size_t i = 0; i < roster->count; i++)
-        roster->items[i].flags |= ITEM_STALE;
+    roster_doubt_slices(roster, 0, ROSTER_SLICES);
 }
 
 /* ---- the file: its magic, the seed and the shadow's digest, and then each key with its stamp ---- */

@@ -9,6 +9,9 @@
 #include "fleetd/worker/move/hints.h"
 #include "fleetd/worker/move/scan.h"
 
+/* The keys divide the items into this many slices, so that several rounds can share a comparison. */
+#define ROSTER_SLICES 7200u
+
 enum {
     ITEM_PRESENT = 1 << 0, /* The data has it. */
     ITEM_COPIED = 1 << 1,  /* The shadow may have it. */
@@ -52,6 +55,8 @@ void roster_done(struct roster *roster);
 
 /* The next pass compares all contents. */
 void roster_forget_copy(struct roster *roster);
+/* The next pass compares the contents of these slices, without 'end'. */
+void roster_doubt_slices(struct roster *roster, uint64_t first, uint64_t end);
 
 /* Looks at all entries. */
 int roster_walk(struct roster *roster, int data, struct err *err);

@@ -20,10 +20,9 @@
 #include "fleetd/worker/move/transfer.h"
 #include "protocol/move_task.h"
 
-#define COMPARE_MS        (24 * 3600 * UINT64_C(1000))
-#define LISTED_ROUNDS_MAX 30u /* Between two searches for damage. */
-#define LISTED_MS_MAX     (15 * 60 * UINT64_C(1000))
-#define SHORT_LIST_SIZE   4096u
+#define COMPARE_MS    (24 * 3600 * UINT64_C(1000))
+#define SLICE_MS      1000u /* During a comparison, one more slice is due after this time. */
+#define LISTED_MS_MAX (15 * 60 * UINT64_C(1000)) /* From a listed round until the search for damage. */
 
 /* All numbers are big-endian. With a host of version 3.1, each message ends before its generation. */
 struct greeting {
@@ -36,13 +35,14 @@ enum {
     OFFER_SPARE = 1 << 0, /* The number of that slot. A home of version 3.1 gets no other flag. */
     OFFER_GENERATIONS = 1 << 1,
     OFFER_VERIFY = 1 << 2,  /* The home looks for changes of its shadows, even if the data has none. */
-    OFFER_COMPARE = 1 << 3, /* It compares all their contents. */
+    OFFER_COMPARE = 1 << 3, /* It compares their contents: all, or in a listed round some slices. */
     OFFER_FIRST = 1 << 4,   /* The mirror has never had a copy. */
 };
 
 struct offer {
     uint64_t digest, flags, generation;
-    uint64_t spare_token; /* slots_spare_token() */
+    uint64_t spare_token;            /* slots_spare_token() */
+    uint64_t first_slice, end_slice; /* For OFFER_COMPARE. */
 };
 
 enum round_kind { ROUND_UNCHANGED, ROUND_FULL, ROUND_LISTED };
@@ -74,6 +74,7 @@ struct home {
     struct offer offer;
     bool is_large;
     bool is_verified; /* This round has searched the shadows for damage. */
+    bool compares_all;
 };
 
 static void home_done(struct home *home)
@@ -125,8 +126,9 @@ static int update_shadows(struct home *home, struct shadow_result *ret, struct e
         home->shadows[i].copy = slots_open_shadow(home->sites[i], &is_new, err);
         if (home->shadows[i].copy < 0)
             return site_blame(home->sites[i], -EIO, err);
-        if (is_new || home->offer.flags & OFFER_COMPARE)
+        if (is_new || home->compares_all)
             roster_forget_copy(&home->shadows[i].roster);
+        roster_doubt_slices(&home->shadows[i].roster, home->offer.first_slice, home->offer.end_slice);
         home->sites[i]->shadow = &home->shadows[i].copy;
     }
     r = shadows_update(home->shadows, home->count, home->sites[0]->units, MIRROR_PAUSE_MAX_MS, ret, err);
@@ -149,6 +151,15 @@ static bool find_damage(struct home *home)
     return is_damaged;
 }
 
+/* Returns whether the shadows need another update. */
+static bool prepare_full_round(struct home *home)
+{
+    if (home->compares_all)
+        return false;
+    home->compares_all = home->offer.flags & OFFER_COMPARE;
+    return home->compares_all || find_damage(home);
+}
+
 /* Returns whether the round can be a listed one. */
 static bool read_backlogs(struct home *home)
 {
@@ -165,7 +176,7 @@ static bool read_backlogs(struct home *home)
     return is_listed;
 }
 
-/* After many changes, the next round updates the other slot in any case. That spares a later change. */
+/* After unlisted changes, the next round updates the other slot in any case. That spares a later change. */
 static void extend_backlogs(const struct home *home, struct shadow_result *result)
 {
     for (size_t i = 0; i < home->count; i++) {
@@ -175,7 +186,7 @@ static void extend_backlogs(const struct home *home, struct shadow_result *resul
         for (size_t k = 0; k < ARRAY_SIZE(readers); k++)
             backlog_add(home->shadows[i].roster_path, readers[k], home->shadows[i].copy,
                         is_listed ? &paths : NULL);
-        if (home->is_large && (!is_listed || paths.size > SHORT_LIST_SIZE))
+        if (home->is_large && !is_listed)
             result->digest = 0;
     }
 }
@@ -188,12 +199,12 @@ static int prepare_shadows(struct home *home, struct shadow_result *ret, struct 
         for (size_t k = 0; k < ARRAY_SIZE(readers); k++)
             backlog_verify(home->shadows[i].roster_path, readers[k], home->shadows[i].copy);
     if (!read_backlogs(home))
-        (void)find_damage(home);
+        (void)prepare_full_round(home);
     do {
         if (update_shadows(home, ret, err) < 0)
             return -EIO;
         extend_backlogs(home, ret);
-    } while (!read_backlogs(home) && find_damage(home));
+    } while (!read_backlogs(home) && prepare_full_round(home));
     for (size_t i = 0; i < home->count; i++) {
         roster_save(&home->shadows[i].roster, home->shadows[i].roster_path);
         roster_done(&home->shadows[i].roster);
@@ -229,11 +240,8 @@ static int send_shadows(const struct home *home, struct site *sites, size_t coun
 {
     const char *slot = slots_name(home->offer.flags & OFFER_SPARE);
     char salt[SCAN_SALT_SIZE];
-    int r;
+    const int r = transfer_send_shadows(sites, count, slot, salt, err);
 
-    for (size_t i = 0; i < count; i++)
-        sites[i].is_lean = home->is_large && home->offer.flags & OFFER_GENERATIONS;
-    r = transfer_send_shadows(sites, count, slot, salt, err);
     for (size_t i = 0; i < home->count && home->is_large && r >= 0; i++)
         backlog_reset(home->shadows[i].roster_path, slot, scan_hash(salt));
     return r;
@@ -243,15 +251,15 @@ static int send_shadows(const struct home *home, struct site *sites, size_t coun
 static int greet(const struct site *sites, size_t count, struct offer *ret, struct err *err)
 {
     struct greeting greeting = {.sites = hash_names(sites, count), .has_generations = true};
+    const size_t old_size = offsetof(struct offer, generation);
     struct offer offer = {0};
     int r = scan_read_boot_id(greeting.boot_id, err) ?: transfer_put(&greeting, sizeof greeting, err);
 
-    r = r ?: transfer_get(&offer, offsetof(struct offer, generation), err);
+    r = r ?: transfer_get(&offer, old_size, err);
     if (r >= 0 && be64toh(offer.flags) & OFFER_GENERATIONS)
-        r = transfer_get(&offer.generation, sizeof offer.generation, err)
-                ?: transfer_get(&offer.spare_token, sizeof offer.spare_token, err);
-    *ret = (struct offer){be64toh(offer.digest), be64toh(offer.flags), be64toh(offer.generation),
-                          be64toh(offer.spare_token)};
+        r = transfer_get((char *)&offer + old_size, sizeof offer - old_size, err);
+    *ret = (struct offer){be64toh(offer.digest),      be64toh(offer.flags),       be64toh(offer.generation),
+                          be64toh(offer.spare_token), be64toh(offer.first_slice), be64toh(offer.end_slice)};
     return r;
 }
 
@@ -309,31 +317,42 @@ static int open_spare(struct slots *slots, const struct greeting *greeting, stru
         if (file_read_head("/proc/sys/kernel/random/uuid", note->salts[i], SCAN_SALT_SIZE) < 0)
             return err_set(err, -EIO, "cannot read a random number");
     memset(note->sender, 0, sizeof note->sender);
+    note->spare_moment_ms = 0;
     return slots_write_note(slots, err);
+}
+
+/* The slices before this one are due; 0: no comparison is in progress. */
+static uint64_t due_slices(const struct slots_note *note, uint64_t moment_ms)
+{
+    const int64_t elapsed_ms = (int64_t)(moment_ms - note->compare_ms);
+
+    return note->compare_ms == 0 || elapsed_ms < 0 ? 0
+                                                   : MIN((uint64_t)elapsed_ms / SLICE_MS + 1, ROSTER_SLICES);
 }
 
 /* Returns the offer's flags. A note without a digest gets a new copy, and one without a sender new salts. */
 static int prepare_offer(struct slots *slots, const struct site *sites, size_t count, struct err *err)
 {
-    struct slots_note *note = &slots->note;
-    int flags = (int)slots->spare | OFFER_GENERATIONS;
+    const struct slots_note *note = &slots->note;
+    const bool verifies = now_ms() >= note->verify_ms || note->listed_count >= note->listed_max;
 
-    if (!slots->has_copy && slots->wall_ms == 0)
-        flags |= OFFER_FIRST;
-    if (note->compare_ms != 0 && now_ms() >= note->compare_ms) {
-        flags |= OFFER_COMPARE;
-        note->digest = 0;
-        note->sender[0] = '\0';
-    }
-    return now_ms() < note->verify_ms && note->listed_count < LISTED_ROUNDS_MAX ? flags : slots_verify(slots, sites, count, err) ?: flags | OFFER_VERIFY;
+    if (verifies && slots_verify(slots, sites, count, true, err) < 0)
+        return -EIO;
+    return (int)slots->spare | OFFER_GENERATIONS | (verifies ? OFFER_VERIFY : 0) |
+           (!slots->has_copy && slots->wall_ms == 0 ? OFFER_FIRST : 0);
 }
 
-/* Returns the flags that the offer would have for a home of this version. */
-static int negotiate(struct slots *slots, const struct site *sites, size_t count, struct greeting *greeting,
-                     struct verdict *verdict, struct err *err)
+/* A listed round may have hidden damage. So the spare slot catches up before the rounds become idle. */
+static uint64_t offered_digest(const struct slots_note *note)
+{
+    return note->listed_count > 0 && note->spare_digest != note->digest ? 0 : note->digest;
+}
+
+static int negotiate(struct slots *slots, const struct site *sites, size_t count, uint64_t end_slice,
+                     struct greeting *greeting, struct verdict *verdict, struct err *err)
 {
     int r = transfer_get(greeting, sizeof *greeting, err) ?: prepare_offer(slots, sites, count, err);
-    const int flags = r;
+    const int flags = r | (end_slice > 0 ? OFFER_COMPARE : 0);
     const uint64_t sent = greeting->has_generations ? (uint64_t)flags : slots->spare;
     const uint64_t token =
         is_last_sender(&slots->note, greeting) ? slots_spare_token(slots, sites, count) : 0;
@@ -342,10 +361,11 @@ static int negotiate(struct slots *slots, const struct site *sites, size_t count
         return r;
     if (greeting->sites != hash_names(sites, count))
         return err_set(err, -ESTALE, "its directories or volumes have changed during the round");
-    if (greeting->has_generations && slots->generation == 0)
+    if (flags & OFFER_COMPARE || (greeting->has_generations && slots->generation == 0))
         slots->note.digest = 0;
-    r = transfer_put(&(struct offer){htobe64(slots->note.digest), htobe64(sent), htobe64(slots->generation),
-                                     htobe64(token)},
+    r = transfer_put(&(struct offer){htobe64(offered_digest(&slots->note)), htobe64(sent),
+                                     htobe64(slots->generation), htobe64(token),
+                                     htobe64(slots->note.next_slice), htobe64(end_slice)},
                      SIZE_OF(struct offer, sent), err);
     r = r ?: transfer_get(verdict, SIZE_OF(struct verdict, sent), err);
     verdict->kind = be64toh(verdict->kind);
@@ -353,20 +373,49 @@ static int negotiate(struct slots *slots, const struct site *sites, size_t count
     if (slots->is_listed && slots->note.listed_count++ == 0)
         slots->note.verify_ms = MIN(slots->note.verify_ms, now_ms() + LISTED_MS_MAX);
     if (r >= 0 && verdict->kind != ROUND_UNCHANGED && !slots->is_listed && !(flags & OFFER_VERIFY))
-        r = slots_verify(slots, sites, count, err);
-    return r ?: flags;
+        r = slots_verify(slots, sites, count, false, err);
+    if (flags & OFFER_COMPARE && !slots->is_listed)
+        slots->note.sender[0] = '\0';
+    return r;
 }
 
-int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *err)
+/* A copy with another tag is of no use as a spare: the leader has forgotten the migrations that it lacks. */
+static void note_moment(struct slots_note *note, bool has_changed, uint64_t moment_ms, uint64_t tag)
+{
+    if (has_changed) {
+        note->spare_moment_ms = note->moment_ms;
+        note->spare_digest = note->digest;
+    }
+    if (!has_changed && note->spare_moment_ms != 0 && note->spare_digest == note->digest)
+        note->spare_moment_ms = moment_ms;
+    else if (tag != note->tag)
+        note->spare_moment_ms = 0;
+    note->moment_ms = moment_ms;
+    note->tag = tag;
+}
+
+/* A full round has compared all slices. */
+static void note_comparison(struct slots *slots, uint64_t end_slice)
+{
+    struct slots_note *note = &slots->note;
+
+    note->next_slice = slots->is_listed ? end_slice % ROSTER_SLICES : 0;
+    if (note->compare_ms == 0 || (end_slice > 0 && note->next_slice == 0))
+        note->compare_ms = note->moment_ms + COMPARE_MS - end_slice * SLICE_MS;
+}
+
+int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err)
 {
     const uint64_t moment_ms = now_ms();
     struct greeting greeting = {0};
     struct verdict verdict = {0};
     struct slots slots;
-    const int flags =
-        slots_open(&slots, sites, count, err) ?: negotiate(&slots, sites, count, &greeting, &verdict, err);
-    int r = flags;
+    int r = slots_open(&slots, sites, count, err);
+    const uint64_t end_slice = is_last ? 0 : due_slices(&slots.note, moment_ms);
 
+    if (is_last)
+        slots.note.verify_ms = 0;
+    r = r ?: negotiate(&slots, sites, count, end_slice, &greeting, &verdict, err);
     if (r >= 0 && verdict.kind == ROUND_UNCHANGED && slots.note.digest == 0)
         return err_set(err, -EPROTO, "the other machine has sent an invalid order");
     if (r >= 0 && verdict.kind != ROUND_UNCHANGED)
@@ -375,10 +424,9 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *er
                                          slots.is_listed ? &slots.digests[slots.spare] : NULL, err);
     if (r < 0)
         return r;
-    slots.note.moment_ms = moment_ms;
-    slots.note.tag = tag;
-    if (slots.note.compare_ms == 0 || flags & OFFER_COMPARE)
-        slots.note.compare_ms = moment_ms + COMPARE_MS;
+    note_moment(&slots.note, verdict.kind != ROUND_UNCHANGED, moment_ms, tag);
+    if (!is_last)
+        note_comparison(&slots, end_slice);
     if (verdict.kind != ROUND_UNCHANGED)
         slots.generation = be64toh(verdict.generation) & TASK_NUMBER_MAX;
     transfer_publish(&(struct transfer_progress){
@@ -388,7 +436,7 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *er
     if (verdict.kind == ROUND_UNCHANGED)
         return slots_write_note(&slots, err);
     /* The next round repairs the other slot. */
-    slots.note.digest = slots.is_damaged || flags & OFFER_COMPARE ? 0 : be64toh(verdict.digest);
+    slots.note.digest = slots.is_damaged || end_slice > 0 ? 0 : be64toh(verdict.digest);
     memcpy(slots.note.sender, greeting.boot_id, SCAN_SALT_SIZE);
     return slots_commit(&slots, sites, count, err);
 }
@@ -399,7 +447,7 @@ int round_describe_copy(struct site *sites, size_t count, struct err *err)
 
     for (size_t i = 0; i < count; i++) /* A revert asks for the copy of another move. */
         sites[i].move_id = sites[i].mirror_id;
-    if (slots_open(&slots, sites, count, err) < 0 || slots_verify(&slots, sites, count, err) < 0)
+    if (slots_open(&slots, sites, count, err) < 0 || slots_verify(&slots, sites, count, true, err) < 0)
         return -EIO;
     transfer_publish(&(struct transfer_progress){
         .generation = slots.generation,

@@ -17,7 +17,8 @@
 #include "fleetd/worker/move/site.h"
 
 int round_send(struct site *sites, size_t count, struct err *err);
-int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *err);
+/* 'is_last': the copy is about to be installed, so both hosts search for damage. */
+int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err);
 
 /* Writes what is known of the complete copy to standard output, as a struct transfer_progress. */
 int round_describe_copy(struct site *sites, size_t count, struct err *err);

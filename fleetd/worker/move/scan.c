@@ -105,16 +105,22 @@ static bool on_entry(const struct scan_entry *entry, void *data)
     struct scan *scan = data;
     const char *path = entry->path;
     const struct stat *st = &entry->st;
-    const uint64_t stamp = stamp_of(scan->salt, path, st), disk_bytes = (uint64_t)st->st_blocks * S_BLKSIZE;
+    const uint64_t disk_bytes = (uint64_t)st->st_blocks * S_BLKSIZE;
     const bool is_linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1;
+    uint64_t stamp;
 
-    scan->digest += stamp;
+    scan->count++;
     scan->disk_bytes += scan_disk_bytes(st);
     scan->has_links = scan->has_links || is_linked;
+    if (scan->salt == NULL)
+        return true;
+    stamp = stamp_of(scan->salt, path, st);
+    scan->digest += stamp;
     if (!scan_is_recent(st, time(NULL)))
         stamps_add(&scan->stamps, stamp);
     if (stamps_have(&scan->copied, stamp))
         return true;
+    scan->changed_count++;
     strbuf_add_bytes(&scan->changed, path, strlen(path) + 1);
     if (S_ISREG(st->st_mode)) {
         scan->changed_bytes += st->st_size;

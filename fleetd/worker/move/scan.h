@@ -34,13 +34,14 @@ struct scan_entry {
 };
 
 struct scan {
-    const char *salt;           /* Input: stamps with another salt match nothing. */
+    const char *salt;           /* Input: stamps with another salt match nothing; NULL: it only counts. */
     struct stamps copied;       /* Input: the 'stamps' of the last pass. */
     const struct strlist *only; /* Input: as in scan_list(). */
 
     struct stamps stamps;  /* Without those of very recent changes, which may still be in progress. */
     uint64_t digest;       /* Of all entries. */
     struct strbuf changed; /* The paths that are not in 'copied', each with a NUL behind it. */
+    size_t count, changed_count;
     uint64_t changed_bytes, disk_bytes;
     uint64_t changed_data_bytes; /* 'changed_bytes' without the holes. */
     bool has_holes;              /* A changed file is sparse. */

@@ -35,7 +35,6 @@ struct site {
     uint64_t mirror_id;            /* MoveTask.mirror_id */
     const int *shadow;             /* A round sends this directory; NULL: the site has none. */
     const struct strlist *backlog; /* A round sends only these paths (path_list.h); NULL: it compares all. */
-    bool is_lean;                  /* A round may save memory by rsync's lean modes (programs.h). */
     bool is_vouched;               /* The home knows that only its units have removed files (condition.h). */
     bool is_complete;              /* The receiver has all of it. */
 

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
+#include <sys/param.h>
 #include <syslog.h>
 #include <time.h>
 
@@ -26,6 +27,9 @@
 
 /* Idle rounds spend at most this share of a processor on looking for damage. */
 #define VERIFY_SHARE 5000u
+/* Each listed round pays for this much of a search's processor time. */
+#define VERIFY_MS_PER_ROUND 100u
+#define LISTED_ROUNDS_MAX   30u
 
 struct record {
     unsigned slot;
@@ -102,7 +106,8 @@ static void note_read(struct slots *slots)
     _cleanup_(freep) char *path = xasprintf(NOTE_PATH, slots->id);
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-    if (file_read_all(fd, &slots->note, sizeof slots->note) < (ssize_t)offsetof(struct slots_note, verify_ms))
+    if (file_read_all(fd, &slots->note, sizeof slots->note) <
+        (ssize_t)offsetof(struct slots_note, spare_moment_ms))
         slots->note = (struct slots_note){0};
 }
 
@@ -207,24 +212,54 @@ static uint64_t slots_digest(const struct site *sites, size_t count, const char 
     return sum | 1;
 }
 
-int slots_verify(struct slots *slots, const struct site *sites, size_t count, struct err *err)
+static struct record record_of_spare(const struct slots *slots, const struct site *sites, size_t count)
+{
+    return (struct record){slots->spare, sum_sites(sites, count, slots->id, slots->spare),
+                           wall_ms() - (now_ms() - slots->note.moment_ms), slots->generation,
+                           .digests = {slots->digests[0], slots->digests[1]}};
+}
+
+/* The note comes first, so that it never has a later moment than the complete slot. */
+static int swap_slots(struct slots *slots, const struct site *sites, size_t count, struct err *err)
+{
+    struct record record;
+
+    slots->note.moment_ms = slots->note.spare_moment_ms;
+    slots->note.spare_moment_ms = 0;
+    record = record_of_spare(slots, sites, count);
+    slots->spare = !record.slot;
+    slots->wall_ms = record.wall_ms;
+    slots->is_damaged = false;
+    syslog(LOG_WARNING, "The mirror's copy of %s was changed on this host, so the previous copy replaces it",
+           sites[0].name);
+    return slots_write_note(slots, err) ?: record_write(slots->id, &record, err);
+}
+
+int slots_verify(struct slots *slots, const struct site *sites, size_t count, bool may_swap, struct err *err)
 {
     const clock_t begin = clock();
+    uint64_t spent_us;
 
     for (unsigned slot = 0; slot < ARRAY_SIZE(slots->digests); slot++) {
         const uint64_t recorded = slots->digests[slot];
 
         slots->digests[slot] = slots_digest(sites, count, slots_name(slot));
+        if (slot == slots->spare && recorded != slots->digests[slot])
+            slots->note.spare_moment_ms = 0;
         if (recorded == 0 || recorded == slots->digests[slot])
             continue;
         slots->note.digest = 0;
         slots->note.sender[0] = '\0';
         slots->is_damaged = slots->is_damaged || (slots->has_copy && slot != slots->spare);
     }
+    spent_us = (uint64_t)(clock() - begin); /* POSIX fixes the unit. */
     slots->note.listed_count = 0;
-    slots->note.verify_ms = now_ms() + (uint64_t)(clock() - begin) * VERIFY_SHARE / (CLOCKS_PER_SEC / 1000);
+    slots->note.listed_max = MIN(spent_us / 1000 / VERIFY_MS_PER_ROUND + 1, LISTED_ROUNDS_MAX);
+    slots->note.verify_ms = now_ms() + spent_us * VERIFY_SHARE / 1000;
     if (!slots->is_damaged)
         return 0;
+    if (may_swap && slots->note.spare_moment_ms != 0)
+        return swap_slots(slots, sites, count, err);
     syslog(LOG_WARNING,
            "The mirror's copy of %s was changed on this host, and is damaged until the next round",
            sites[0].name);
@@ -270,8 +305,7 @@ int slots_check_copy(const struct site *site, int copy, struct err *err)
 
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err)
 {
-    struct record record = {slots->spare, 0, wall_ms() - (now_ms() - slots->note.moment_ms),
-                            .generation = slots->generation};
+    struct record record;
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_(closep) int work = site_find_work(&sites[i], slots->id);
@@ -281,10 +315,9 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
             state_tree_delete_at(work, slots_name(slots->spare), err) < 0)
             return site_blame(&sites[i], -EIO, err);
     }
-    record.sites = sum_sites(sites, count, slots->id, slots->spare);
-    record.digests[slots->spare] = slots->is_listed ? slots->digests[slots->spare]
-                                                    : slots_digest(sites, count, slots_name(slots->spare));
-    record.digests[!slots->spare] = slots->digests[!slots->spare];
+    if (!slots->is_listed)
+        slots->digests[slots->spare] = slots_digest(sites, count, slots_name(slots->spare));
+    record = record_of_spare(slots, sites, count);
     if (record_write(slots->id, &record, err) < 0)
         return -EIO;
     for (size_t i = 0; i < count; i++)

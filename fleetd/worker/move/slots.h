@@ -21,9 +21,14 @@ struct slots_note {
     char salts[2][SCAN_SALT_SIZE];
     char sender[SCAN_SALT_SIZE]; /* The boot id of the last one; "": its round has not ended. */
     /* A note of version 3.1 ends here. */
-    uint64_t verify_ms;    /* When a round without a change next looks for changes of the copies. */
-    uint64_t listed_count; /* The listed rounds since the last such look. */
-    uint64_t compare_ms;   /* When a round next compares all contents. */
+    uint64_t
+        spare_moment_ms; /* The spare slot is a whole copy of this moment, with the same tag; 0: it is not. */
+    uint64_t spare_digest; /* Of the home's data at that moment. */
+    uint64_t verify_ms;    /* When a round next searches the copies for damage. */
+    uint64_t listed_max;   /* It also does so after this many listed rounds. */
+    uint64_t listed_count; /* The listed rounds since the last search. */
+    uint64_t next_slice;   /* Of the comparison of all contents (roster.h). */
+    uint64_t compare_ms;   /* When that comparison begins, or has begun. */
 };
 
 struct slots {
@@ -52,8 +57,8 @@ uint64_t slots_site_key(const struct site *site);
 int slots_open_copy(const struct site *site, uint64_t id, const char *name);
 
 /* If a slot has changed since its round, the next round compares all contents. A damaged copy has no moment.
- */
-int slots_verify(struct slots *slots, const struct site *sites, size_t count, struct err *err);
+ * With 'may_swap', a whole copy in the spare slot becomes the complete one instead. */
+int slots_verify(struct slots *slots, const struct site *sites, size_t count, bool may_swap, struct err *err);
 
 /* The sites that have no entry in this slot, by move_task_directory_bit(). */
 uint64_t slots_find_empty(const struct site *sites, size_t count, unsigned slot);

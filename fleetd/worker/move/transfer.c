@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
@@ -21,6 +22,7 @@
 #include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/scan.h"
+#include "fleetd/worker/move/shadow.h"
 #include "fleetd/worker/move/slots.h"
 
 #define STREAM          STDIN_FILENO
@@ -30,7 +32,8 @@
 #define COMPARE_RATE    400000u   /* Bytes per ms, assumed after a short pass. */
 #define COMPARE_MARGIN  4u        /* Each change slows a comparison, and a database makes many at its stop. */
 #define RENAME_SIZE_MIN (4 << 20) /* A smaller file is not worth a round trip. */
-#define BATCH_SIZE      (1u << 20) /* Of the paths for one rsync, which needs ten times as much memory. */
+#define BATCH_SIZE      (1u << 20)   /* Of the paths for one rsync, which needs ten times as much memory. */
+#define LISTED_BYTES    (128u << 10) /* rsync reads this much in the time that it spends on a listed path. */
 
 enum order_kind {
     ORDER_END,
@@ -94,6 +97,7 @@ struct sender {
     struct transfer_progress progress;
     uint64_t rsync_bytes;                  /* What rsync will have counted at the end of the pass. */
     uint64_t counted_bytes, earlier_bytes; /* What it has counted until now, and before its present run. */
+    bool has_all_modes;                    /* The receiver is known to be newer than version 3.1. */
     bool is_lean; /* One rsync must see all names of a file, so this is only for a tree without hard links. */
 };
 
@@ -142,7 +146,7 @@ static int find_changes(struct sender *s, struct scan *scan, struct err *err)
     s->progress.total_bytes = scan->changed_data_bytes;
     s->rsync_bytes = scan->changed_bytes;
     s->earlier_bytes = 0;
-    s->is_lean = s->site->is_lean && !scan->has_links;
+    s->is_lean = s->has_all_modes && scan->count >= SHADOW_LARGE_COUNT && !scan->has_links;
     on_progress(0, s);
     return 0;
 }
@@ -226,6 +230,28 @@ static int send_changes(struct sender *s, const struct scan *scan, struct err *e
     return r;
 }
 
+/* Whether it is quicker to read the whole tree than to give rsync a list, as it is without stamps. */
+static bool prefers_checksums(const struct sender *s, const struct scan *scan)
+{
+    return s->is_lean && scan->changed_count > scan->count / 4 &&
+           MAX(scan->changed_bytes, scan->disk_bytes) / LISTED_BYTES < scan->changed_count;
+}
+
+/* 'is_final': the copy must be equal afterwards. It may release the scan's paths. */
+static int send_tree(struct sender *s, struct scan *scan, bool is_final, struct err *err)
+{
+    const bool reads_all = prefers_checksums(s, scan);
+    int r = reads_all ? order(s, ORDER_MEASURE, scan->disk_bytes, err) : 0;
+
+    if (reads_all && r >= 0 && r != COPY_HAS_LINKS) {
+        strbuf_done(&scan->changed);
+        return order(s, ORDER_RSYNC, RSYNC_PRUNE_LEAN, err) ?: order(s, ORDER_RSYNC, RSYNC_CHECKSUMS, err);
+    }
+    if (r >= 0)
+        r = send_changes(s, scan, err);
+    return r < 0 || !is_final ? r : order(s, ORDER_RSYNC, s->is_lean ? RSYNC_TREE_LEAN : RSYNC_TREE, err);
+}
+
 static int send_pass(struct sender *s, struct err *err)
 {
     _cleanup_(scan_done) struct scan scan = {.salt = s->salt};
@@ -234,7 +260,7 @@ static int send_pass(struct sender *s, struct err *err)
     const bool is_armed = r >= 0 && scan_arm(s->site->parent, probe);
 
     if (r >= 0)
-        r = send_changes(s, &scan, err);
+        r = send_tree(s, &scan, false, err);
     if (r >= 0 && is_armed)
         stamps_write(s->stamps_path, &scan.stamps);
     return r;
@@ -258,9 +284,7 @@ static int send_last_pass(struct sender *s, struct err *err)
     int r = find_changes(s, &before, err);
 
     if (r >= 0)
-        r = send_changes(s, &before, err);
-    if (r >= 0)
-        r = order(s, ORDER_RSYNC, RSYNC_TREE, err);
+        r = send_tree(s, &before, true, err);
     if (r >= 0) /* A writer that has ended by now shows in the next scan. */
         r = site_check_writers(s->site, s->data, false, 0, err);
     if (r >= 0)
@@ -282,9 +306,7 @@ static int send_shadow(struct sender *s, struct err *err)
     int r = find_changes(s, &scan, err);
 
     if (r >= 0)
-        r = send_changes(s, &scan, err);
-    if (r >= 0)
-        r = order(s, ORDER_RSYNC, s->is_lean ? RSYNC_TREE_LEAN : RSYNC_TREE, err);
+        r = send_tree(s, &scan, true, err);
     if (r >= 0)
         r = order(s, ORDER_COMPLETE, 0, err);
     if (r >= 0)
@@ -325,6 +347,7 @@ static int send_site(struct sender *s, struct site *site, size_t index, sender_p
                    site->move_id, s->slot ?: "", s->slot != NULL ? "." : "", index);
     (void)snprintf(s->overwrite_path, sizeof s->overwrite_path, "%s.overwrite", s->stamps_path);
     r = order(s, site->is_private ? ORDER_OPEN_PRIVATE : ORDER_OPEN, index, err);
+    s->has_all_modes = r == OPENED_FOR_MIRROR;
     if (r == OPENED_FOR_MIRROR)
         r = order(s, ORDER_VOUCH, site->is_vouched, err);
     if (r >= 0 && s->slot == NULL && site->mirror_id != 0)
@@ -480,12 +503,12 @@ static int delete_listed(const struct receiver *r, uint64_t size, struct err *er
 
 static int measure(const struct receiver *r, uint64_t size, struct err *err)
 {
-    _cleanup_(scan_done) struct scan scan = {.salt = "", .only = listed_paths(r)};
+    _cleanup_(scan_done) struct scan scan = {.only = listed_paths(r)};
 
     return local_copy_check_space(r->copy, size, &scan, err)
-               ?: scan.changed.size == 0 ? COPY_EMPTY
-              : scan.has_links           ? COPY_HAS_LINKS
-                                         : COPY_PLAIN;
+               ?: scan.count == 0 ? COPY_EMPTY
+              : scan.has_links    ? COPY_HAS_LINKS
+                                  : COPY_PLAIN;
 }
 
 /* A listed round would not restore any other file. */
