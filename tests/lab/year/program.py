@@ -82,7 +82,7 @@ def write(store: str, name: str) -> None:
 
 def read(store: str) -> list[str]:
     if store == "uploads":
-        return [path.name for path in Path("/uploads").iterdir() if path.read_text() == path.name]
+        return [path.name for path in Path("/uploads").iterdir() if path.is_file() and path.read_text() == path.name]
     if store == "posts":
         return json.load(urllib.request.urlopen(f"{POSTS}/stored", timeout=TIMEOUT_S))["sqlite"]
     return sqlite("SELECT name FROM posts") if store == "sqlite" else postgres(f"TABLE {store}")
@@ -122,12 +122,21 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def fill_archive() -> None:
+    """With 2,000 files, the shop's mirror uses hints and listed rounds."""
+    os.makedirs("/uploads/archive", exist_ok=True)
+    for number in range(len(os.listdir("/uploads/archive")), 2000):
+        Path(f"/uploads/archive/{number}").touch()
+
+
 def serve() -> None:
     signal.signal(signal.SIGTERM, lambda *_: threading.Timer(LINGER_S, os._exit, [0]).start())
     if FLAW == "crash":
         sys.exit("a module is missing")
     if FLAW == "never-listens":
         threading.Event().wait()
+    if sys.argv[2:] == ["orders", "uploads"]:
+        fill_archive()
     port = 0 if FLAW == "wrong-port" else int(os.environ.get("PORT", 8080))
     socketserver.TCPServer.allow_reuse_address = True
     socketserver.ThreadingTCPServer(("127.0.0.1" if FLAW == "localhost" else "", port), Handler).serve_forever()
