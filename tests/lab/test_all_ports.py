@@ -93,9 +93,9 @@ def test_with_all_add_ons_outsiders_see_only_the_public_ports(lab: Lab) -> None:
     site.set_up_cluster()
     for host in site.servers:
         give_tunnels(host)
-    site.shell(example("survive.md", "fleetctl add mesh"))
+    site.shell(example("first-site.md", "--now mesh"))
     site.set_up_addons()
-    site.shell(example("survive.md", "fleetctl add dns"))
+    site.shell(example("first-site.md", "--now dns"))
     public = {"53", "80", "443", "7390"}
     for host in site.servers:
         others = listening(host, "tcp") - public

@@ -192,7 +192,7 @@ def test_all_hosts_are_lost(cluster: Cluster) -> None:
     new.install(founder)
     founder.systemctl("start", "fleetd")
     founder.write("/root/password.txt", "choose-a-long-one")
-    run_script(founder, example(PAGE, "fleetd --restore"), input="yes\n")
+    run_script(founder, example("emergency.md", "fleetd --restore"), input="yes\n")
     new.wait_leader()
     new.add(other)
     for host in new.hosts:
@@ -204,7 +204,7 @@ def test_all_hosts_are_lost(cluster: Cluster) -> None:
     wait_until(lambda: founder.run(["systemctl", "start", "early.timer"]), 60, "the service of the timer")
     wait_until(lambda: "another cluster" in str(notices(new)), 90, "the refusal")
     assert len({snapshot["hostname"] for snapshot in snapshots(new)}) == 1
-    for line in example(PAGE, "restore --lost").splitlines():
+    for line in (example("emergency.md", "grep -q joining") + example("emergency.md", "save-now")).splitlines():
         run_script(founder, line)
     wait_until(lambda: new.where_truly("web@1.service"), 120, "the web server")
     assert "Orders so far: 1" in shop(founder, "GET") and shop(founder, "POST")

@@ -10,7 +10,7 @@ from containers import give_podman, inside, podman
 from docker import docker, give_docker
 from fleet import Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
-from pages import example
+from pages import example, mesh_firewall
 from test_check_host import check, set_rules
 from test_private_ports import (assert_closed, container_gets, ctl, problems, route_to, server, service_address, wait_open,
                                 write_server)
@@ -241,7 +241,7 @@ def test_the_firewalls_admit_sshd_on_its_port(lab: Lab) -> None:
     host.run(["sh", "-ec", "ssh-keygen -A; mkdir -p /run/sshd; /usr/sbin/sshd -p 2222; busybox httpd -p 2223;"
               "systemctl -q unmask nftables"])
     load = example("network.md", "systemctl enable --now nftables")
-    for rules, script in ((network_examples("nftables")[0], load), (example("survive.md", "table inet firewall"), load),
+    for rules, script in ((network_examples("nftables")[0], load), (mesh_firewall(), load),
                           ("", network_examples("ufw")[0])):
         host.run(["nft", "flush", "ruleset"])
         wait_open(outsider, [f"tcp {host.ip6} 2223"])

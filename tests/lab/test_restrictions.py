@@ -213,7 +213,7 @@ def test_the_table_beside_ufw_and_with_the_mesh(cluster: Cluster) -> None:
         run_script(host, example("network.md", "ufw route allow in on podman+") + "ufw allow in on fleet-mesh")
     set_up(cluster)
     check_table(cluster)
-    run_script(cluster.hosts[0], example("survive.md", "fleetctl add mesh"))
+    run_script(cluster.hosts[0], example("first-site.md", "--now mesh"))
     check_table(cluster, [*both("10.97.0.1"), *both("10.97.0.2")])
 
 

@@ -8,15 +8,16 @@ import time
 from typing import Any
 
 from fleet import TOP, Cluster
-from internet import NAME, PAGE, Internet, delegation, give_tunnels, interface_of, need
+from internet import NAME, Internet, delegation, give_tunnels, interface_of, need
 from lab import Host, wait_until
-from pages import Reader, example, run_script
+from pages import Reader, example, mesh_firewall, run_script
 from publishing import prepare
 from testing import Needs, lab_test
 from witness import lives
 
 TOPIC = "survive"
 NEEDS = Needs(hosts=4, spare=1, deadline_s=600)
+PAGE = "survive.md"
 ADDRESS, ADDRESS6 = "10.77.0.100", "fd77::100"
 
 # Stands in for the proxy. /etc/health has the status of its responses.
@@ -63,8 +64,8 @@ def start_proxy(host: Host) -> None:
     start_program(host, "proxy", PROXY)
 
 
-def follow(cluster: Cluster, words: str, replace: dict[str, str] = {}) -> None:
-    cluster.hosts[0].run(["env", "-C", "/root", "bash", "-ec", example(PAGE, words, replace)], timeout=400)
+def add(cluster: Cluster, name: str, page: str = "first-site.md", replace: dict[str, str] = {}) -> None:
+    cluster.hosts[0].run(["env", "-C", "/root", "bash", "-ec", example(page, f"--now {name}", replace)], timeout=400)
 
 
 def refusal(cluster: Cluster, name: str, settings: str) -> str:
@@ -103,6 +104,8 @@ def test_the_page(cluster: Cluster) -> None:
     for host in cluster.hosts:
         give_tunnels(host)
         start_proxy(host)
+    add(cluster, "mesh")
+    add(cluster, "dns")
     Reader(cluster, TOP / "docs/guide" / PAGE).follow()
     assert sorted(machine["primaryIP"][:8] for machine in machines(cluster).values()) == ["10.97.0."] * 3
     internet.wait({host.ip for host in cluster.hosts})
@@ -119,7 +122,7 @@ def test_dns_follows_proxies_and_machines(cluster: Cluster) -> None:
         start_proxy(host)
     # As systemd-resolved and Podman do.
     start_program(one, "stub", "import socket, time\ns = socket.socket(type=2)\ns.bind(('127.0.0.53', 53))\ntime.sleep(9999)")
-    follow(cluster, "fleetctl add dns")
+    add(cluster, "dns")
     servers = lives(cluster.hosts, "dns.service")
     wait_notice(cluster, "dns-check", f"{NAME} is not delegated")
     for faulty, words in ((records.replace(f"{NAME}.         NS  node3.example.com.\n", ""), "but NAME_SERVERS has"),
@@ -181,12 +184,12 @@ def test_the_mesh_follows_machines(cluster: Cluster) -> None:
     for host in cluster.lab.hosts:
         give_tunnels(host)
         start_proxy(host)
-        host.run(["nft", "-f", "-"], input=example(PAGE, "table inet firewall"))
+        host.run(["nft", "-f", "-"], input=mesh_firewall())
     run_script(one, "fleetctl set service_network=10.96.0.0/16; fleetctl add mesh")
     assert "overlaps 10.77.0.0/24" in refusal(cluster, "mesh", "NETWORK=10.77.0.0/16")
     assert "overlaps the service network" in refusal(cluster, "mesh", "NETWORK=10.96.3.0/24")
     run_script(one, "fleetctl destroy mesh/; rm -r mesh")
-    follow(cluster, "fleetctl add mesh")
+    add(cluster, "mesh")
     assert len({address(host) for host in cluster.hosts}) == 3
     wait_reached(one, two)
     assert all(machines(cluster)[host.name]["address"].startswith(host.ip) for host in cluster.hosts)
@@ -266,7 +269,7 @@ def test_the_address_follows_a_working_proxy(cluster: Cluster) -> None:
         host.write("/root/held", "")
         start_program(host, "witness", WITNESS)
     cluster.wait_voters(3)
-    follow(cluster, "fleetctl add address", {"203.0.113.100": f"{ADDRESS} {ADDRESS6}"})
+    add(cluster, "address", PAGE, {"203.0.113.100": f"'{ADDRESS} {ADDRESS6}'"})
     holder = wait_holder("apply")
     assert {machine["primaryIP"] for machine in machines(cluster).values()} == {host.ip for host in cluster.hosts}
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/guide/survive.md as a whole: a converted Compose application with PostgreSQL and uploads loses each server in turn.
+"""A converted Compose application with PostgreSQL and uploads loses each server in turn.
 
+Its cluster is formed by hand. While it serves, it gets the add-ons of first-site.md, and the mirror of survive.md.
 One host has no fleet. It has the visitors, their resolver, the DNS root, the CA, the registry, the backups and the webhook.
 """
 
@@ -18,9 +19,9 @@ import containers
 import release
 from containers import Image, Registry, set_up_podman
 from fleet import Cluster, install_names
-from internet import NAME, PAGE, Internet, delegation, give_tunnels, interface_of
+from internet import NAME, Internet, delegation, give_tunnels, interface_of
 from lab import Host, Lab, wait_until
-from pages import DEFAULT_ROUTE, example
+from pages import DEFAULT_ROUTE, example, mesh_firewall
 from publishing import ROOT, Pebble, prepare
 from test_alerts import Receiver
 from test_backup_addon import set_up_vault
@@ -129,7 +130,7 @@ class Site:
     def __init__(self, lab: Lab) -> None:
         *self.servers, self.outside = lab.hosts
         self.cluster = Cluster(lab, hosts=self.servers)
-        self.commands = 2  # The page's "apt install", and the reload of the firewall.
+        self.commands = 1  # The reload of the firewall.
         self.lost: set[str] = set()
         self.moves: set[int] = set()
         self.has_mirrored_database = True
@@ -141,8 +142,8 @@ class Site:
     def listed(self, command: str) -> Any:
         return json.loads(self.shell(f"fleetctl {command} -o json || true") or "[]")
 
-    def follow(self, words: str, replace: Mapping[str, str] = {}) -> None:
-        script = example(PAGE, words, replace)
+    def follow(self, page: str, words: str, replace: Mapping[str, str] = {}) -> None:
+        script = example(page, words, replace)
         self.commands += len(script.splitlines())
         self.shell(script)
 
@@ -244,24 +245,23 @@ class Site:
     def add_mesh(self) -> None:
         assert self.plain_text()
         with self.undisturbed():
-            self.load_firewall(example(PAGE, "table inet firewall"))
-            self.follow("fleetctl add mesh")
+            self.load_firewall(mesh_firewall())
+            self.follow("first-site.md", "--now mesh")
         assert not self.plain_text()
 
     def add_mirror(self) -> None:
         replace = {"=2min": f"={self.LOSS_MAX_S}"}
         if self.cluster.where_truly("wiki-web.service") == self.cluster.where_truly("wiki-db.service"):
             replace["fleetctl move"] = "#"
-        self.follow("MirrorIntervalSec=", replace)
+        self.follow("survive.md", "MirrorIntervalSec=", replace)
 
     def add_dns_and_alerts(self) -> None:
         self.receiver = Receiver(self.cluster)
-        self.servers[0].write("/root/webhook.txt", f"{self.receiver.url}/hook\n")
         self.wait_served(time.time())
         with self.undisturbed():
-            self.follow("fleetctl add dns")
+            self.follow("first-site.md", "--now dns")
             self.internet.change(delegation(self.servers))
-            self.follow("fleetctl add alerts")
+            self.follow("first-site.md", "--now alerts", {"fleetctl": f"WEBHOOK_URL={self.receiver.url}/hook fleetctl"})
 
     def check_data(self) -> str:
         """Each acknowledged upload has its row and its file, but for the loss that a failover has reported."""
@@ -354,7 +354,7 @@ def follow_the_page(site: Site) -> None:
     site.add_mesh()
     site.add_mirror()
     site.add_dns_and_alerts()
-    assert site.commands <= 15, site.commands
+    assert site.commands <= 8, site.commands
     site.wait_whole()
 
 

@@ -101,7 +101,7 @@ def test_guide_upgrade(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "upgrade.md").follow()
 
 
-@lab_test(tier="story", pages=["install.md"])
+@lab_test(tier="story", pages=["install.md", "laptop.md"])
 def test_guide_install(lab: Lab) -> None:
     cluster = install(lab)
     for host in lab.hosts:
@@ -109,7 +109,7 @@ def test_guide_install(lab: Lab) -> None:
         host.systemctl("restart", "fleetd")
     cluster.give_token(*lab.hosts[1:])
     cluster.wait_ready()
-    Reader(cluster, GUIDE / "install.md").follow()
+    Reader(cluster, GUIDE / "laptop.md").follow()
 
 
 @lab_test(tier="story", pages=["applications.md"], hosts=1, conf={"metadata": "zone=b"})

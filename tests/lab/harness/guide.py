@@ -19,7 +19,6 @@ from lab import LabError  # noqa: E402
 WITHOUT_STORY = {
     "builds.md": "it needs Docker and Podman; the long tests of test_builds.py follow it",
     "comparison.md": "it compares products, and has no commands",
-    "laptop.md": "it has no commands to follow; test_laptop.py checks its rules",
     "postgres-upgrades.md": "it needs two releases of Debian; the long tests of test_postgres_upgrades.py follow it",
     "setup.md": "it downloads base systems; the long tests of test_setup.py and test_three_commands.py follow it",
 }

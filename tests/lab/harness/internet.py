@@ -9,7 +9,6 @@ from lab import Host, wait_until
 from pages import example
 from testing import NotHere
 
-PAGE = "survive.md"
 NAME = "shop.example.com"
 RESOLVER = "10.77.0.54"
 
@@ -52,8 +51,8 @@ def interface_of(host: Host) -> str:
 
 
 def delegation(servers: list[Host]) -> str:
-    """The page's records, for these three hosts."""
-    return example(PAGE, "NS  node1", {f"203.0.113.{n}\n": f"{host.ip}\n" for n, host in enumerate(servers, 1)})
+    """The first site's records, for these three hosts."""
+    return example("first-site.md", "NS  node1", {f"203.0.113.{n}\n": f"{host.ip}\n" for n, host in enumerate(servers, 1)})
 
 
 class Internet:

@@ -130,6 +130,12 @@ def commands_by_hand() -> list[str]:
     return [line.partition(" #")[0].strip() for line in example("install.md", "fleetctl init").splitlines()]
 
 
+def mesh_firewall() -> str:
+    """The nftables rules of network.md, with those for the mesh in place of the machines' addresses."""
+    return example("network.md", "chain input", {
+        "ip saddr { 10.77.0.1, 10.77.0.2, 10.77.0.3 } accept\n": example("network.md", 'iifname "fleet-mesh"')})
+
+
 def run_script(host: Host, script: str, input: str | None = None) -> str:
     return host.run(["env", "-C", DIRECTORY, "bash", "-ec", script], timeout=2 * DEADLINE_S, input=input).stdout
 
