@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/guide/first-site.md as a whole, from a laptop with Docker, on servers that have the distribution's packages."""
+"""docs/guide/first-site.md as a whole, from a laptop with Docker, on servers that have the distribution's packages.
+
+The site then loses a table (emergency.md), and gets a release from CI (ci.md).
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,7 @@ class World:
         give_tarball(lab)
         give_docker(outside, compose=False)
         outside.run(["chown", "alice", "/run/docker.sock"])
-        registry = Registry(outside)
+        self.registry = registry = Registry(outside)
         registry.push("library/postgres:17", real_image("postgres"))
         self.python = registry.push("python:3", Image("", config={"Env": [PATH]},
                                                       base=[path.read_bytes() for path in layers_of("orders")]))
@@ -63,8 +66,30 @@ class World:
             like_a_server(host)
             give_tunnels(host)
             host.write("/etc/ssl/certs/s3.pem", self.s3.certificate)
-            host.write("/etc/containers/registries.conf.d/lab.conf",
+            host.write("/etc/containers/registries.conf.d/docker.conf",
                        f'[[registry]]\nprefix = "docker.io"\nlocation = "{registry.address}"\ninsecure = true\n')
+
+
+def restore_a_dropped_table(lab: Lab) -> None:
+    sql = "fleetctl exec shop-db psql -U postgres -Atc"
+    before = laptop(lab, "date -u -d 1sec '+%F %T UTC'").strip()
+    laptop(lab, f"{sql} 'DROP TABLE orders; CREATE TABLE newer AS SELECT 7'")
+    lab.node4.write(f"{HOME}/old.yaml", example("emergency.md", "name: old"))
+    # The site's health check creates the table again.
+    laptop(lab, example("emergency.md", "--from=", {"2027-01-31 12:00 UTC": before, " -1 ": " -1 --clean "}))
+    assert laptop(lab, f"{sql} 'SELECT * FROM newer, orders'").split() == ["7"]
+
+
+def release_from_ci(lab: Lab, world: World) -> None:
+    registry = {"registry.example.com": world.registry.address}
+    push = example("ci.md", "shop:v1 .", registry)
+    lab.node4.write(f"{HOME}/shop/ci.yaml", example("ci.md", "cap_drop", registry))
+    laptop(lab, f"cd shop; {push} fleetctl apply compose.yaml ci.yaml\n"
+                + example("ci.md", "api_listen") + example("ci.md", "--role=releaser"))
+    lab.node4.write(f"{HOME}/shop/web.py", WEB.replace("Orders: ", "Sold: "))
+    endpoints = ",".join(f"https://{host.ip}:49153" for host in lab.hosts[:3])
+    laptop(lab, f'cd shop; {push.replace(":v1", ":v2")} FLEETCTL_ENDPOINT={endpoints} FLEETCTL_CERT="$(cat ci.pem)" '
+                + example("ci.md", "--tag=v2"))
 
 
 @lab_test(tier="long", hosts=4, deadline_s=2400)
@@ -88,14 +113,16 @@ def test_from_setup_to_a_power_cut(lab: Lab) -> None:
     assert f"Published https://{NAME}" in follow("fleetctl apply")
     wait_until(visit, 180, "the site with its certificate")
     assert visit("POST") == "Orders: 1"
-    ordered_at = time.monotonic()
     repository = {"s3:https://s3.example.com/backups": f"{world.s3.url}/fleet -E RESTIC_PASSWORD"}
     assert "shop-db.service is saved" in follow("--now backup", repository, **SECRETS)
     follow("--now alerts", WEBHOOK_URL=f"{world.receiver.url}/hook")
+    restore_a_dropped_table(lab)
+    restored_at = time.monotonic()
+    release_from_ci(lab, world)
 
     [mirror] = wait_until(lambda: json.loads(laptop(lab, "fleetctl list-mirrors -o json shop-db")), 120, "a copy with the order",
                           accept=lambda rows: rows[0]["failover"] == "automatic"
-                          and rows[0]["ageSeconds"] + 5 < time.monotonic() - ordered_at)
+                          and rows[0]["ageSeconds"] + 5 < time.monotonic() - restored_at)
     lab.host(mirror["home"]).power_cut()
-    assert wait_until(visit, 180, "the site without the database's home") == "Orders: 1"
+    assert wait_until(visit, 180, "the site without the database's home") == "Sold: 1"
     world.receiver.wait(f"{mirror['home']} is lost", deadline_s=180)
