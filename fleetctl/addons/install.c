@@ -20,7 +20,7 @@
 struct task {
     const char *description, *error;
     const char *command[6]; /* Ends with NULL. The prefix of its messages and the arguments follow it. */
-    void (*add_arguments)(const char *name, const struct unit_file *file, struct strlist *arguments);
+    void (*add_arguments)(const struct requirements *unit, struct strlist *arguments);
 };
 
 /* Appends the script's arguments that an add-on's manifest has. */
@@ -38,21 +38,19 @@ static void add_manifest(const char *name, struct strlist *arguments)
         strlist_take(arguments, xasprintf("BeforeInstall=%s", script->content.text));
 }
 
-static void add_programs(const char *name, const struct unit_file *file, struct strlist *arguments)
+static void add_programs(const struct requirements *unit, struct strlist *arguments)
 {
-    _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
-
     for (size_t i = 0; i < unit->addon.programs.count; i++)
         strlist_take(arguments, xasprintf("RequiresProgram=%s", unit->addon.programs.items[i]));
     if (unit->addon.programs.count > 0 && unit->addon.name != NULL)
         add_manifest(unit->addon.name, arguments);
 }
 
-static void add_ports(const char *name, const struct unit_file *file, struct strlist *arguments)
+static void add_ports(const struct requirements *unit, struct strlist *arguments)
 {
     _cleanup_(addon_needs_done) struct addon_needs needs = {0};
 
-    addon_needs_add(&needs, name, file);
+    addon_needs_add(&needs, unit);
     strlist_copy(arguments, &needs.ports);
 }
 
@@ -96,7 +94,7 @@ static int add_unit(struct ctl *ctl, const struct task *task, const char *name, 
     _cleanup_(strlist_done) struct strlist arguments = {0};
     int r;
 
-    task->add_arguments(name, file, &arguments);
+    task->add_arguments(unit, &arguments);
     if (arguments.count == 0)
         return 0;
     r = unit->metadata_count > 0 ? match_metadata(ctl, file, matching, err) : 0;

@@ -6,9 +6,8 @@
 #include "fleetctl/addons/shipped.h"
 #include "units/options.h"
 
-void addon_needs_add(struct addon_needs *needs, const char *name, const struct unit_file *file)
+void addon_needs_add(struct addon_needs *needs, const struct requirements *unit)
 {
-    _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
     _cleanup_(addon_done) struct addon addon = {0};
 
     if (unit->addon.name == NULL)

@@ -3,7 +3,8 @@
 #pragma once
 
 #include "base/str.h"
-#include "units/file.h"
+
+struct requirements;
 
 /* All zero is an empty one. */
 struct addon_needs {
@@ -12,5 +13,5 @@ struct addon_needs {
 };
 
 /* Ignores a unit that belongs to no add-on. */
-void addon_needs_add(struct addon_needs *needs, const char *name, const struct unit_file *file);
+void addon_needs_add(struct addon_needs *needs, const struct requirements *unit);
 void addon_needs_done(struct addon_needs *needs);

@@ -173,7 +173,7 @@ int ctl_api_check_private(const struct ctl_api *api, struct err *err)
     for (size_t i = 0; i < api->routes.count; i++) {
         const struct endpoint *endpoint = &api->routes.items[i].endpoint;
 
-        if (endpoint->socket == NULL && !endpoint->tls)
+        if (endpoint_is_plain(endpoint))
             return err_set(
                 err, -EACCES,
                 "credentials are refused over plain HTTP (%s): use the local socket, --tunnel or HTTPS",
@@ -911,6 +911,13 @@ char *ctl_api_escape(const char *s)
         else
             strbuf_addf(&b, "%%%02X", (unsigned char)*s);
     return strbuf_take(&b);
+}
+
+int ctl_api_query(struct ctl_api *api, const char *query, const char *value, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(value), *path = xasprintf("%s%s", query, escaped);
+
+    return ctl_api_call(api, "GET", path, NULL, 0, ret, err);
 }
 
 int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err)

@@ -82,6 +82,8 @@ ssize_t ctl_api_stream_io(struct ctl_api *api, void *bytes, size_t size, bool wr
 
 /* Reads "RESOURCE/NAME" by ctl_api_call(). */
 int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err);
+/* The same for a query such as "homes?unit=", to which the escaped value is appended. */
+int ctl_api_query(struct ctl_api *api, const char *query, const char *value, json_t **ret, struct err *err);
 
 /* Names the endpoint and the tunnel, for people. Borrowed. */
 const char *ctl_api_where(const struct ctl_api *api);

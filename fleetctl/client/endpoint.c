@@ -141,3 +141,8 @@ int endpoint_parse(const char *text, struct endpoint *ret, struct err *err)
     return err_set(err, -EINVAL, "URL scheme \"%s\" is not supported (use unix, file, http or https)",
                    scheme);
 }
+
+bool endpoint_is_plain(const struct endpoint *e)
+{
+    return e->socket == NULL && !e->tls;
+}

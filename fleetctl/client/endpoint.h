@@ -22,3 +22,5 @@ struct endpoint {
  * any case. */
 int endpoint_parse(const char *text, struct endpoint *ret, struct err *err);
 void endpoint_done(struct endpoint *e);
+
+bool endpoint_is_plain(const struct endpoint *e); /* TCP without TLS. */

@@ -67,17 +67,12 @@ static int check_hosts(const struct ctl_options *o, const struct remembered *clu
     return 0;
 }
 
-static bool is_plain(const struct api_route *route)
-{
-    return route->endpoint.socket == NULL && !route->endpoint.tls;
-}
-
 static int add_route(struct api_routes *routes, const char *url, const char *tunnel, struct err *err)
 {
     struct api_route *route = &routes->items[routes->count];
     int r = endpoint_parse(url, &route->endpoint, err);
 
-    if (r >= 0 && is_plain(route) && !is_plain(&routes->items[0]))
+    if (r >= 0 && endpoint_is_plain(&route->endpoint) && !endpoint_is_plain(&routes->items[0].endpoint))
         r = err_set(err, -EINVAL, "%s is plain HTTP, and the first endpoint is not", route->endpoint.where);
     if (r < 0) {
         endpoint_done(&route->endpoint);

@@ -104,10 +104,9 @@ void mirrors_add_rows(struct ctl *ctl, struct strlist *rows)
 
 json_t *mirror_read(struct ctl *ctl, const char *unit)
 {
-    _cleanup_(freep) char *escaped = ctl_api_escape(unit), *path = xasprintf("mirrors?unit=%s", escaped);
     _cleanup_(json_decrefp) json_t *reply = NULL;
 
-    return ctl_api_call(ctl->api, "GET", path, NULL, 0, &reply, NULL) < 0
+    return ctl_api_query(ctl->api, "mirrors?unit=", unit, &reply, NULL) < 0
                ? NULL
                : json_incref(json_array_get(json_object_get(reply, "mirrors"), 0));
 }

@@ -89,9 +89,8 @@ static const char *first_digest(const struct local_file *local)
  * application. */
 static int has_left_data(struct ctl *ctl, const char *unit, struct err *err)
 {
-    _cleanup_(freep) char *escaped = ctl_api_escape(unit), *path = xasprintf("homes?unit=%s", escaped);
     _cleanup_(json_decrefp) json_t *reply = NULL;
-    const int r = ctl_api_call(ctl->api, "GET", path, NULL, 0, &reply, err);
+    const int r = ctl_api_query(ctl->api, "homes?unit=", unit, &reply, err);
 
     return r < 0 ? r : ctl_api_flag(json_array_get(json_object_get(reply, "homes"), 0), "leftByApplication");
 }

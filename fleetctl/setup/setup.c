@@ -140,8 +140,10 @@ static bool survey_addons(struct setup *s, struct addon_needs *ret)
         page = json_loads(s->sessions.items[host].output, 0, NULL);
         JSON_FOREACH (unit, json_object_get(page, "units")) {
             _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
+            _cleanup_(requirements_freep) struct requirements *requirements =
+                requirements_new(file, ctl_api_text(unit, "name"));
 
-            addon_needs_add(ret, ctl_api_text(unit, "name"), file);
+            addon_needs_add(ret, requirements);
         }
         token = ctl_api_escape(ctl_api_text(page, "nextPageToken"));
         free(path);

@@ -144,10 +144,9 @@ static int read_homes(struct import *import, struct err *err)
     import->homes = json_object();
     for (size_t i = 0; i < import->request.files.count && r >= 0; i++) {
         const char *unit = import->request.files.items[i].name;
-        _cleanup_(freep) char *escaped = ctl_api_escape(unit), *path = xasprintf("homes?unit=%s", escaped);
         json_auto_t *reply = NULL;
 
-        r = ctl_api_call(import->ctl->api, "GET", path, NULL, 0, &reply, err);
+        r = ctl_api_query(import->ctl->api, "homes?unit=", unit, &reply, err);
         JSON_FOREACH (home, json_object_get(reply, "homes"))
             json_object_set(import->homes, unit, json_object_get(home, "machineID"));
     }

@@ -143,13 +143,11 @@ static void print_ways_out(const json_t *home)
  * cluster cannot tell. */
 static void print_stranded(struct ctl *ctl, const char *machine_id)
 {
-    _cleanup_(freep) char *escaped = ctl_api_escape(machine_id),
-                          *path = xasprintf("homes?machineID=%s", escaped);
     _cleanup_(json_decrefp) json_t *reply = NULL;
     struct err err = {0};
     json_int_t left_out;
 
-    if (ctl_api_call(ctl->api, "GET", path, NULL, 0, &reply, &err) < 0)
+    if (ctl_api_query(ctl->api, "homes?machineID=", machine_id, &reply, &err) < 0)
         return;
     JSON_FOREACH (home, json_object_get(reply, "homes"))
         if (!ctl_api_flag(home, "destroyed") && !print_mirrored(ctl, home))

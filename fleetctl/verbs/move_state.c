@@ -57,14 +57,6 @@ static bool is_kind(const json_t *move, const char *kind)
     return streq(ctl_api_text(move, "kind"), kind);
 }
 
-/* 'query' ends in "=". */
-static int get(struct ctl *ctl, const char *query, const char *value, json_t **ret, struct err *err)
-{
-    _cleanup_(freep) char *escaped = ctl_api_escape(value), *path = xasprintf("%s%s", query, escaped);
-
-    return ctl_api_call(ctl->api, "GET", path, NULL, 0, ret, err);
-}
-
 /* ---- waiting ---- */
 
 static int refresh(struct ctl *ctl, json_t *move, struct err *err)
@@ -74,7 +66,7 @@ static int refresh(struct ctl *ctl, json_t *move, struct err *err)
     int r;
 
     do
-        r = get(ctl, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
+        r = ctl_api_query(ctl->api, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
     while (ctl_api_is_transient(r) && (r = retry_wait(&retry, r)) == 0);
     JSON_FOREACH (newer, json_object_get(reply, "moves"))
         if (ctl_api_number(newer, "id") == ctl_api_number(move, "id")) {
@@ -171,7 +163,7 @@ static int poll_trial(struct ctl *ctl, json_t *move, json_t **ret_back, struct e
     while (r == 0 && ctl_api_flag(move, "onTrial") && ctl_api_text(move, "returnObstacle")[0] == '\0')
         r = now_ms() >= until_ms ? err_set(err, -ETIME, "it has not become healthy yet") : pause_ms(POLL_MS) ?: refresh(ctl, move, err);
     if (r == 0 || r == -ENOENT) /* A user may have cleaned the move away. */
-        r = get(ctl, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
+        r = ctl_api_query(ctl->api, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
     JSON_FOREACH (other, json_object_get(reply, "moves"))
         if (ctl_api_number(other, "undoes") == ctl_api_number(move, "id") && *ret_back == NULL)
             *ret_back = json_deep_copy(other);
@@ -310,7 +302,7 @@ int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, 
     JSON_FOREACH (id, machine_ids) {
         _cleanup_(json_decrefp) json_t *reply = NULL;
         struct err err = {0};
-        const int r = get(ctl, "homes?machineID=", json_string_value(id), &reply, &err);
+        const int r = ctl_api_query(ctl->api, "homes?machineID=", json_string_value(id), &reply, &err);
 
         if (r < 0)
             return ctl_fail(&err, r, "Error listing the units with local state");
@@ -348,7 +340,7 @@ int move_state_cancel(struct ctl *ctl, const char *unit)
     if (r < 0)
         return move_fail(ctl, &err, r, "cancelling the move of", unit);
     print_line("The move of %s is cancelled", unit);
-    r = ctl->options.no_block ? 0 : get(ctl, "moves?unit=", unit, &reply, &err);
+    r = ctl->options.no_block ? 0 : ctl_api_query(ctl->api, "moves?unit=", unit, &reply, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error waiting for %s", unit);
     JSON_FOREACH (move, json_object_get(reply, "moves"))
@@ -408,7 +400,7 @@ int move_state_clean(struct ctl *ctl, const char *unit)
     _cleanup_(json_decrefp) json_t *reply = NULL, *cleaned = NULL,
                                    *body = json_pack("{s:s, s:b}", "unit", unit, "displaced", true);
     struct err err = {0};
-    int r = get(ctl, "moves?unit=", unit, &reply, &err);
+    int r = ctl_api_query(ctl->api, "moves?unit=", unit, &reply, &err);
     int worst = CTL_EXIT_DONE;
     bool has_copy = false;
 
