@@ -84,6 +84,11 @@ def test_save_now_says_what_is_saved(b: Bench) -> None:
     assert code == 0 and "new.service is left out" in said, said
     assert said.count("WARNING") == 1 and "/var/lib/db/cache in EXCLUDE matches no" in said, said
 
+    # A backup before this cluster's first snapshot would be refused, and send an alert.
+    pretend(b, restic="""[[ $* != *"--tag first" ]] || cat >>"$STATE/calls"; echo '[{"hostname": "fleet-cd"}]'""")
+    assert save_now({"lastGood": 2})[0] == 0
+    assert Path(b.folder, "calls").read_text() == "fleet-ab\nstart backup-data.service\n"
+
 
 def save(b: Bench, data: list[Json], later: list[Json], **settings: str) -> list[str]:
     """Returns the units that are saved. 'later' is the machine's data from the first group on."""
