@@ -200,7 +200,7 @@ const struct verb verbs[] = {
      NULL, LIST, .listing = &credentials_listing},
     {"list-data", VERBS_DATA, "[UNIT|PATTERN...]", "List the data of sticky units",
      "Names each unit's home, and its state directories, volumes and mounted directories. Fields: {fields}.",
-     0, ANY, NULL, LIST, .listing = &data_listing},
+     0, ANY, NULL, LIST "all:list-data", .run = verb_list_data, .listing = &data_listing},
     {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster", "Fields: {fields}.", 0, ANY,
      NULL, LIST, .run = verb_list_machines, .listing = &machines_listing,
      .examples = {"list-machines --fields=hostname,state"}},

@@ -92,6 +92,7 @@ verb_run verb_journal;
 verb_run verb_kill;
 verb_run verb_leave;
 verb_run verb_list_applications;
+verb_run verb_list_data;
 verb_run verb_list_machines;
 verb_run verb_list_members;
 verb_run verb_list_reboots;

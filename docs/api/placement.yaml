@@ -186,6 +186,7 @@ paths:
             type: object
             properties:
               displaced: {$ref: Count, description: "The displaced copies that were deleted."}
+              displacedOn: {$ref: Strings, description: "The host names of their machines."}
               machineRemoved: {type: boolean, description: "Nothing was deleted, because the machine is no member any more."}
               warnings: {$ref: Strings, description: "For people: the checks that an older machine has left out."}
         409: {$ref: Failure, description: "The move is not done, a home does not respond, or the deletion may lose data."}
@@ -196,7 +197,10 @@ paths:
       summary: List the data of the sticky units that have a home
       description: A unit with MayRead=data needs no role on /run/fleet/units.sock, and gets the units whose home is its machine.
       x-role: viewer
-      parameters: [$ref: pageSize, $ref: nextPageToken]
+      parameters:
+        - {name: destroyed, in: query, schema: {type: string}, description: "With yes, also the data that destroyed units have left."}
+        - $ref: pageSize
+        - $ref: nextPageToken
       responses:
         200:
           description: A page of units, by name.
@@ -219,6 +223,7 @@ paths:
                     paths: {$ref: Strings, description: "Other directories of the host that the unit writes."}
                     hasUnknown: {type: boolean, description: "fleet cannot name all its data, or shares a directory with it."}
                     dynamicUser: {type: boolean}
+                    destroyed: {type: boolean, description: "The unit no longer exists. Its group is empty, and dynamicUser is false."}
                     replicated: {type: boolean, description: "The unit has ReplicatedState=yes."}
                     neededBy: {$ref: NeededBy, description: "Not for MayRead=data."}
                     targets: {$ref: Strings, description: "The IDs of up to 32 machines on which the unit fits. Not for MayRead=data."}
@@ -274,6 +279,7 @@ paths:
               machineID: {type: string}
               directories: {$ref: Strings}
               displaced: {$ref: Count, description: "The copies that restores had displaced."}
+              displacedOn: {$ref: Strings, description: "The host names of their machines."}
               warnings: {$ref: Strings, description: "For people: the units that depend on the data."}
         409: {$ref: Failure, description: "The unit is started, another application needs the data, or the machine does not respond."}
         504: {$ref: Failure, description: "The outcome is unknown."}

@@ -184,7 +184,7 @@ static void check_orphan(struct compose *c, struct compose_unit *old)
     if (old->successor != NULL)
         what = project_text(p, "is replaced by %s, which interrupts the service", old->successor->name);
     else if (old->rules->state.written.count > 0)
-        what = project_text(p, "%s, and its data stays on its machine (see fleetctl list-data)", what);
+        what = project_text(p, "%s, and its data stays on its machine (see fleetctl list-data --all)", what);
     compose_object(c, old->successor != NULL ? old->successor->draft : NULL, c->ctl->options.prune,
                    project_text(p, "%s %s", old->name, what), "to destroy the old unit, use --prune");
 }

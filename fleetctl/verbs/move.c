@@ -135,14 +135,6 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
     return wait_for_move(ctl, name, reply);
 }
 
-/* The application may have been destroyed, and no command lists its units then. */
-static int refuse_clean(const char *arg)
-{
-    return ctl_usage("%s is an application: name its units (fleetctl list-unit-files %s; after destroy: "
-                     "fleetctl events --kind=unit.destroyed)",
-                     arg, arg);
-}
-
 int verb_clean(struct ctl *ctl, const struct strlist *args)
 {
     const char *what = ctl->options.what ?: "";
@@ -154,7 +146,8 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
                          "systemctl clean on the machine");
     for (size_t i = 0; i < args->count; i++)
         if (application_is_argument(args->items[i]))
-            return refuse_clean(args->items[i]);
+            return ctl_usage("%s is an application: name its units (see fleetctl list-data --all)",
+                             args->items[i]);
     for (size_t i = 0; i < args->count; i++) {
         _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[i]);
         const int code =

@@ -14,7 +14,7 @@ def test_move_needs_to_know_what_the_unit_finds(b: Bench) -> None:
     b.expect(["move", "db", "node1", "--empty", "--copied"], 2, "", ["use either --copied"])
     b.expect(["move", "db", "--copied"], 2, "", ["--copied needs the machine"])
     b.expect(["move", "shop/"], 2, "", ["shop/ is an application"])
-    b.expect(["clean", "--what=moved", "db", "shop/"], 2, "", ["shop/ is an application", "after destroy: fleetctl events"])
+    b.expect(["clean", "--what=moved", "db", "shop/"], 2, "", ["shop/ is an application", "fleetctl list-data --all"])
     b.expect(["clean", "db"], 2, "", ["clean needs --what=state"])
     b.expect(["clean", "db", "--what=cache"], 2, "", ["clean needs --what=state"])
     assert not b.fake.requests("POST", "/homes") and not b.fake.requests("POST", "/clean")
@@ -37,5 +37,6 @@ def test_move_warns_of_outdated_copies(b: Bench) -> None:
 
 def test_clean_says_what_it_has_deleted(b: Bench) -> None:
     b.fake.on("POST", "/clean", times=1, status=409, json={"error": {"code": 409, "message": "web.service is started"}})
-    b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"]})
-    b.expect(["clean", "--what=state", "web", "db"], 1, ["deleted /var/lib/db, /var/lib/db-log"], ["web.service is started"])
+    b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"], "displaced": 2, "displacedOn": ["a", "b"]})
+    b.expect(["clean", "--what=state", "web", "db"], 1,
+             [" (node1): deleted /var/lib/db, /var/lib/db-log", "cleaned on a, b: deleted 2 earlier"], ["web.service is started"])

@@ -111,7 +111,7 @@ def test_needed_data_is_deleted_only_by_force(cluster: Cluster) -> None:
         restore(host, number, data)
     host.run(["rm", "/var/lib/member-2/rows"])
     user.says("clean --what=moved member@2.service", "may be the only copy", code=1)
-    user.says("clean --what=moved member@1.service", "deleted 2 earlier copies")
+    user.says("clean --what=moved member@1.service", f"cleaned on {host.name}: deleted 2 earlier copies")
     assert displaced() == [f".fleet-move-{ID}9-member-2"] and (host.root / "var/lib/member-1/rows").exists()
 
     needs = "web.service of application shop needs the data of db/"
@@ -211,5 +211,29 @@ def test_clean_deletes_what_a_restore_has_left_on_a_former_home(cluster: Cluster
     restore(home, 0, "volume:a")
     user.says("clean --what=moved db", "deleted 1 earlier copy")
     retire(former, 2)
-    user.says("clean --what=state db", "deleted 1 earlier copy")
+    user.says("clean --what=state db", f"cleaned on {former.name}: deleted 1 earlier copy")
     assert copies(former) == 0
+
+
+@lab_test(tier="long", hosts=2, deadline_s=120)
+def test_data_of_destroyed_units_is_listed_until_it_is_cleaned(cluster: Cluster) -> None:
+    def listed(arguments: str) -> list[str]:
+        return [data["name"] for data in json.loads(user.says(f"list-data -o json {arguments}"))]
+
+    user = User(cluster)
+    home, former = cluster.hosts
+    for name in ("db", "web"):
+        user.host.write(f"/root/shop/{name}.service", f"[Service]\nExecStart=sleep infinity\nStateDirectory={name}\n"
+                                                      f"[X-Fleet]\nSticky=yes\nMachineID={home.machine_id}\n")
+    user.says("apply /root/shop")
+    wait_until(lambda: [data["group"]["requiredCount"] for data in json.loads(user.says("list-data -o json"))] == [1, 1],
+               30, "the homes to record their directories")
+    user.says("destroy db")
+    user.says("list-data", "The data of 1 destroyed unit is kept")
+    assert listed("") == ["web.service"] and listed("--all shop/") == ["db.service", "web.service"]
+    user.says("destroy web")
+    assert user.says("list-data --all --no-legend db").split() == ["db.service", "shop", home.name, "db", "(destroyed)"]
+    for host in cluster.hosts:
+        host.write(f"/var/lib/.fleet-move-{ID}1-db/rows", "old")
+    user.says("clean --what=state db", f"({home.name}): deleted /var/lib/db", f"on {home.name}, {former.name}: deleted 2 earlier")
+    assert listed("--all") == ["web.service"]

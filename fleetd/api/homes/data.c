@@ -51,20 +51,29 @@ static json_t *targets_json(const struct api_request *request, const struct regi
     return targets;
 }
 
+/* 'directory' is that of the unit's application, or NULL. */
+static json_t *home_json(const struct registry *registry, const struct registry_home *home,
+                         const char *directory)
+{
+    json_t *json = json_object();
+
+    http_json_set_text(json, "name", home->unit);
+    http_json_set_text_or_empty(json, "application", application_name(directory ?: ""));
+    http_json_set_text(json, "machineID", home->machine_id);
+    http_json_set_text_or_empty(json, "hostname", registry_home_name(registry, home));
+    return json;
+}
+
 static json_t *data_json(const struct registry *registry, const struct registry_unit *unit,
                          const struct registry_home *home)
 {
     const struct state_rules *state = &unit->requirements->state;
     _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(unit->content);
     char application[REGISTRY_SET_KEY_SIZE];
-    json_t *json = json_object();
+    json_t *json;
 
     registry_application_of(registry, unit->name, application);
-    http_json_set_text(json, "name", unit->name);
-    http_json_set_text_or_empty(
-        json, "application", application_name(registry_application_directory(registry, application) ?: ""));
-    http_json_set_text(json, "machineID", home->machine_id);
-    http_json_set_text_or_empty(json, "hostname", registry_home_name(registry, home));
+    json = home_json(registry, home, registry_application_directory(registry, application));
     json_object_set_new(json, "directories", http_json_texts(&state->directories));
     json_object_set_new(json, "paths", paths_json(state));
     json_object_set_new(json, "hasUnknown",
@@ -77,10 +86,28 @@ static json_t *data_json(const struct registry *registry, const struct registry_
     return json;
 }
 
+/* Only the home is left of a destroyed unit. */
+static json_t *kept_json(const struct registry *registry, const struct registry_home *home)
+{
+    const struct strlist *names = home->data.count > 0 ? &home->data : &home->directories;
+    json_t *json = home_json(registry, home, home->left_by), *directories = json_array(),
+           *paths = json_array();
+
+    for (size_t i = 0; i < names->count; i++)
+        json_array_append_new(names->items[i][0] == '/' ? paths : directories,
+                              http_json_text(names->items[i]));
+    json_object_update_new(json, json_pack("{s:b, s:o, s:o, s:b, s:b, s:{s:[], s:[], s:i}}", "destroyed",
+                                           true, "directories", directories, "paths", paths, "hasUnknown",
+                                           names->count == 0, "dynamicUser", false, "group", "units",
+                                           "directories", "requiredCount", 0));
+    return json;
+}
+
 int api_data_get(struct api_request *request, struct err *err)
 {
     const struct registry *registry = api_registry(request);
     const bool is_unit = request->caller.unit[0] != '\0' && request->via != NULL;
+    const bool with_destroyed = streq(api_query(request, "destroyed"), "yes");
     _cleanup_(strlist_done) struct strlist names = {0};
     _cleanup_(dependents_search_done) struct dependents_search search = {.registry = registry};
     char cluster[2 * CLUSTER_ID_SIZE + 1];
@@ -96,12 +123,15 @@ int api_data_get(struct api_request *request, struct err *err)
     strlist_sort(&names);
     for (size_t i = 0; i < names.count && !page.full; i++) {
         const struct registry_unit *unit = registry_unit(registry, names.items[i]);
-        const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
+        const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit)
+                                                        : registry_recorded_home(registry, names.items[i]);
 
-        if (home == NULL || !api_page_wants(&page, unit->name))
+        if (unit == NULL && (!with_destroyed || home->stage == HOME_EMPTY))
             continue;
-        json = data_json(registry, unit, home);
-        if (!is_unit) {
+        if (home == NULL || !api_page_wants(&page, home->unit))
+            continue;
+        json = unit != NULL ? data_json(registry, unit, home) : kept_json(registry, home);
+        if (unit != NULL && !is_unit) {
             json_object_set_new(json, "targets", targets_json(request, unit));
             needed_by_set(json, registry, dependents_of(&search, unit->name));
         }

@@ -16,6 +16,13 @@ static json_t *parse(const struct api_request *request, const Fleet__HostReply *
                                    : ask_parse_object(request, reply);
 }
 
+static void name_host(struct home_request *work, const struct registry_machine *machine,
+                      uint64_t deleted_count)
+{
+    if (machine != NULL && deleted_count > 0)
+        http_json_add_text(work->response, "displacedOn", machine->hostname);
+}
+
 static void on_swept(struct api_request *request)
 {
     struct home_request *work = request->work;
@@ -24,9 +31,11 @@ static void on_swept(struct api_request *request)
         const struct registry_machine *machine =
             registry_machine(api_registry(request), name_map_name(result));
         const char *error = result->error ?: json_string_value(json_object_get(result->json, "error"));
+        const uint32_t count = (uint32_t)json_integer_value(json_object_get(result->json, "displaced"));
         _cleanup_(freep) char *text = NULL;
 
-        work->displaced_count += (uint32_t)json_integer_value(json_object_get(result->json, "displaced"));
+        work->displaced_count += count;
+        name_host(work, machine, count);
         if (error == NULL || machine == NULL)
             continue;
         text = xasprintf("any data that a restore has displaced on %s stays: %s", machine->hostname, error);
@@ -64,6 +73,7 @@ void home_request_sweep(struct home_request *work, void (*done)(struct home_requ
     const struct registry_machine *const *machines = registry_machines(registry, &count);
 
     work->response = json_object();
+    name_host(work, registry_machine(registry, work->from), work->displaced_count);
     /* An older machine would delete its present data. */
     if (!work->with_displaced || work->directories.count == 0 ||
         registry_level(registry) < FEATURE_LEVEL_DISPLACED || warn_of_namesake(work))
