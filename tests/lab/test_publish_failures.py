@@ -24,6 +24,7 @@ class Handler(socketserver.StreamRequestHandler):
         while self.rfile.readline().strip():
             pass
         fault = sys.argv[1] if os.path.exists("/run/broken") and path.startswith(sys.argv[2]) else "200"
+        print("responding with", fault, flush=True)
         time.sleep({"hang": 600, "slow": 12}.get(fault, 0))
         if fault != "close":
             self.wfile.write(f"HTTP/1.0 {fault if fault.isdigit() else 200} X\\r\\n\\r\\n".encode())
@@ -42,7 +43,7 @@ def visit(site: Site, name: str, host: Host, rate: str, *options: str) -> None:
 def reported(site: Site) -> dict[str, dict[str, str]]:
     time.sleep(2)  # The proxies look only every 10 s.
     found = {problem["unit"].removesuffix(".service"): problem for problem in json.loads(site.problems())["problems"]
-             if problem["reason"].startswith("requests: ")}
+             if problem["kind"] == "site-failing"}
     assert not set(found) & set(WORKING), found
     return found
 
@@ -65,6 +66,8 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
                     "Announce=http:8080\nDynamicPort=yes\n"
                     f"MachineID={first.name}\nPublish=http://{name.rstrip('@')}.test\n" + "Replicas=2\n" * ("@" in name))
     site.ctl("apply", "/root/sites")
+    first.run(["sed", "-i", "1a Environment=RELEASE=2", "/root/sites/spread@.service"])
+    site.ctl("apply", "/root/sites")
     proxies = lives(cluster.hosts, "publish-proxy.service")
 
     site.ctl("stop", "stopped")
@@ -81,11 +84,15 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     site.ctl("restart", "publish-config")
     wait_reported(site, set(FAILING))
     problem = reported(site)["once"]
-    assert problem["reason"] == f"requests: http://once.test: 1 of 1 requests have failed at the proxy on {first.name}", problem
-    said = site.ctl(*problem["advice"].split()[1:], "--lines=1000")
+    assert problem["reason"] == f"http://once.test: 1 of 1 requests have failed at the proxy on {first.name}", problem
+    said = site.ctl("journal", "publish-proxy", "--lines=1000")
     assert "500 once.8080 GET once.test/ " in said and "200 slow.8080 GET slow.test/x from" in said, said
     assert "missing.test" not in said and "secret" not in said, said
-    assert "http://spread.test" in site.ctl("status")
+    assert "http://spread.test" in (said := site.ctl("status")) and "warnings): requests to " in said, said
+    problem = reported(site)["spread@"]
+    assert "responding with 500" in site.ctl(*problem["advice"].split()[1:])
+    site.ctl(*problem["reason"].split("if the new revision 2 is the cause, run: fleetctl ")[1].split())
+    wait_until(lambda: "rollback" not in reported(site)["spread@"]["reason"], 60, "the advice to end with the rollback")
     site.ctl("is-system-running")
     site.ctl("apply", "/root/sites/closes.service")
     site.ctl("restart", "publish-config")

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# Decides which backends mostly fail. The variable "now" is a time in seconds. The input is the previous output, a line
+# Decides which backends fail. The variable "now" is a time in seconds. The input is the previous output, a line
 # "probed BACKEND STATUS" for each finished probe, and HAProxy's response to "show info" and "show stat". The output has these lines:
 #
-#   counted ..., streak ...    the state for the next run
+#   counted, streak, partial   the state for the next run
 #   probe BACKEND              its URL is to be requested
 #   failing BACKEND TEXT       it is to be reported
 #
 # A streak begins with a sample in which at least half of the requests have failed, or none has got its response yet.
+# A partial failure is a smaller share of errors that lasts longer.
 
 BEGIN {
 	LASTING_S = 25 # A shorter streak may be a restart.
@@ -14,6 +15,9 @@ BEGIN {
 	SUCCESSES_MIN = 3
 	RECOVERY_S = 15 # With SUCCESSES_MIN; with fewer, it takes four times as long.
 	SILENCE_S = 300
+	PARTIAL_SHARE = 0.05
+	PARTIAL_SAMPLES = 12
+	PARTIAL_MISSED = 10 # It ends after as many requests as used to bring this number of errors.
 }
 
 function min(a, b) { return a < b ? a : b }
@@ -22,6 +26,7 @@ function value(name) { return cells[column[name]] }
 
 $1 == "counted" { counted[$2] = $0 }
 $1 == "streak" { first[$2] = $3; last[$2] = $4; failed[$2] = $5; good[$2] = $6; good_since[$2] = $7; down[$2] = $8; is_failing[$2] = $9 }
+$1 == "partial" { partial[$2] = $0 }
 $1 == "probe" { wanted_probe[$2] = 1 }
 $1 == "probed" { probed[$2] = $3 ~ /^[1-4]/ ? "up" : "down" }
 $1 == "Pid:" { worker = $2 }
@@ -37,13 +42,13 @@ $1 == "Pid:" { worker = $2 }
 	current[b] += value("scur")
 }
 
-# Sets new_good, new_failed and has_new_waiting. Each worker counts from 0. A request also fails if its visitor stops waiting, or if it
-# is gone without a response: in HTTP/2, HAProxy passes an instance's close on, and counts no error.
+# Sets new_good, new_errors, new_failed and has_new_waiting. Each worker counts from 0. A request also fails if its visitor stops waiting,
+# or if it is gone without a response: in HTTP/2, HAProxy passes an instance's close on, and counts no error.
 function count(b,    old, waiting, abandoned) {
 	split(counted[b], old)
 	if (old[3] != worker) split("", old)
 	new_good = successes[b] - old[5]
-	new_failed = errors[b] - old[6]
+	new_failed = new_errors = errors[b] - old[6]
 	waiting = max(old[8] + sent[b] - old[4] - new_good - new_failed, 0)
 	abandoned = max(min(aborts[b] - old[7], waiting), waiting - current[b])
 	new_failed += abandoned
@@ -64,6 +69,9 @@ function has_lasted(b) {
 	return failed[b] - good[b] >= FAILURES_MIN && last[b] - first[b] >= LASTING_S
 }
 
+function report(b, failures, requests) { printf "failing %s %.0f of %.0f requests have failed\n", b, failures, requests }
+
+# Returns whether it has reported the backend.
 function judge(b,    is_bad, is_unanswered) {
 	is_bad = new_failed > 0 && new_failed >= new_good
 	is_unanswered = !new_good && (is_bad || has_new_waiting)
@@ -82,14 +90,31 @@ function judge(b,    is_bad, is_unanswered) {
 
 	printf "streak %s %d %d %.0f %.0f %.0f %d %d\n", b, first[b], last[b], failed[b], good[b], good_since[b], down[b], is_failing[b]
 	if (is_unanswered || down[b] || (wanted_probe[b] && !probed[b])) print "probe", b
-	if (is_failing[b] && failed[b]) printf "failing %s %.0f of %.0f requests have failed\n", b, failed[b], failed[b] + good[b]
+	if (is_failing[b] && failed[b]) report(b, failed[b], failed[b] + good[b])
 	else if (is_failing[b]) print "failing", b, "no request has got a response"
+	return is_failing[b]
+}
+
+# Visitors who stop waiting do not count here, because a working site has some. "bad" and "total" end with the last bad sample, and
+# "calm" has the requests since then.
+function judge_partial(b, is_reported,    old, samples, latest, bad, total, calm) {
+	split(partial[b], old)
+	samples = old[3]; latest = old[4]; bad = old[5]; total = old[6]
+	calm = old[7] + new_good + new_errors
+	if (new_errors > 0 && new_errors >= PARTIAL_SHARE * (new_good + new_errors)) {
+		samples++; latest = now; bad += new_errors; total += calm; calm = 0
+	}
+	if (!samples || bad < PARTIAL_SHARE * total || now - latest >= SILENCE_S) return
+	if (now - latest >= RECOVERY_S && calm * bad / total >= PARTIAL_MISSED) return
+	printf "partial %s %d %d %.0f %.0f %.0f\n", b, samples, latest, bad, total, calm
+	# With hardly any successes, the streak decides: its probes notice the recovery without visitors.
+	if (!is_reported && samples >= PARTIAL_SAMPLES && total - bad >= samples) report(b, bad, total)
 }
 
 END {
 	if (!("svname" in column)) exit 1
 	for (b in sent) {
 		count(b)
-		judge(b)
+		judge_partial(b, judge(b))
 	}
 }

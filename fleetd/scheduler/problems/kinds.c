@@ -34,6 +34,7 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                               "fleetctl list-members"},
     [PROBLEM_NOTICE_ERROR] = {"notice-error", SEVERITY_ERROR, "%s needs attention",
                               "fleetctl list-notices %s"},
+    [PROBLEM_SITE_FAILING] = {"site-failing", SEVERITY_WARNING, "requests to %s fail", "fleetctl journal %s"},
     [PROBLEM_MIRROR_BEHIND] = {"mirror-behind", SEVERITY_WARNING, "the mirror of %s is behind",
                                "fleetctl list-mirrors"},
     [PROBLEM_FAILOVER_BLOCKED] = {"failover-blocked", SEVERITY_WARNING, "%s may not fail over",

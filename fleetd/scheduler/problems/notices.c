@@ -11,11 +11,16 @@
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/notices.h"
 
+#define REQUESTS_TOPIC    "requests" /* A proxy reports a failing site on this topic. */
+#define RECENT_RELEASE_MS (UINT64_C(24) * 3600 * 1000)
+
 static bool causes(const struct scheduler *scheduler, const struct registry_notice *notice,
                    enum problem_kind kind)
 {
     if (notice_has_lapsed(scheduler->registry, notice, scheduler_wall_ms(scheduler)))
         return false;
+    if (streq(notice->topic, REQUESTS_TOPIC) && notice_is_from_proxy(scheduler->registry, notice))
+        return kind == PROBLEM_SITE_FAILING;
     switch (notice->severity) {
     case SEVERITY_ERROR: return kind == PROBLEM_NOTICE_ERROR;
     case SEVERITY_WARNING: return kind == PROBLEM_NOTICE_WARNING;
@@ -35,7 +40,7 @@ static void add_reason(struct strbuf *reason, const struct registry_notice *noti
         strbuf_add(reason, notice->text[0] != '\0' ? notice->text : "no reason was given");
 }
 
-/* The requests are in the journal of the unit that the author reloads, if there is one. */
+/* A proxy's messages are in the journal of the unit that the author reloads, if there is one. */
 static char *advice_of_proxy(const struct registry_unit *author)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(author->content);
@@ -45,12 +50,26 @@ static char *advice_of_proxy(const struct registry_unit *author)
     return problem_advice("fleetctl journal %s", parts.count > 0 ? parts.items[0] : author->name);
 }
 
+/* Names the rollback if a release may be the cause. A second rollback would bring that release back. */
+static char *reason_of_site(const struct scheduler *scheduler, const struct registry_notice *notice)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, notice->unit);
+    const struct registry_revision *newest = registry_newest_revision(unit);
+    _cleanup_(freep) char *rollback = problem_advice("fleetctl rollback %s", unit->name);
+
+    if (registry_rollback_target(unit, 0) == NULL || newest->back ||
+        newest->wall_ms + RECENT_RELEASE_MS < scheduler_wall_ms(scheduler))
+        return xstrdup(notice->text);
+    return xasprintf("%s; if the new revision %u is the cause, run: %s", notice->text, newest->number,
+                     rollback);
+}
+
 static void find_kind(const struct scheduler *scheduler, const struct unit_notices *notices,
                       enum problem_kind kind, struct findings *out)
 {
     const struct registry_notice *first = NULL;
-    struct strbuf reason = {0};
-    struct strlist topics = {0};
+    _cleanup_(strbuf_done) struct strbuf reason = {0};
+    _cleanup_(strlist_done) struct strlist topics = {0};
     struct finding *finding;
     bool is_placed;
 
@@ -62,6 +81,10 @@ static void find_kind(const struct scheduler *scheduler, const struct unit_notic
         }
     if (first == NULL)
         return;
+    if (kind == PROBLEM_SITE_FAILING) {
+        findings_add(out, kind, "", reason_of_site(scheduler, first));
+        return;
+    }
     if (notice_is_from_proxy(scheduler->registry,
                              first)) { /* It is one problem, whichever host repeats it. */
         findings_add(out, kind, "", strbuf_take(&reason))->advice =
@@ -71,15 +94,15 @@ static void find_kind(const struct scheduler *scheduler, const struct unit_notic
     /* The problem's event is charged to the unit's machine, or else to the author's. */
     is_placed = registry_unit(scheduler->registry, first->unit)->target[0] != '\0';
     finding = findings_add(out, kind, is_placed ? "" : first->machine_id, strbuf_take(&reason));
-    finding->parts = topics;
+    strlist_copy(&finding->parts, &topics);
     if (first->author[0] != '\0')
         finding->advice = problem_advice("fleetctl journal %s", first->author);
 }
 
 void problems_find_in_notices(const struct scheduler *scheduler, const char *unit, struct findings *out)
 {
-    static const enum problem_kind kinds[] = {PROBLEM_NOTICE_ERROR, PROBLEM_NOTICE_WARNING,
-                                              PROBLEM_NOTICE_OVERDUE};
+    static const enum problem_kind kinds[] = {PROBLEM_NOTICE_ERROR, PROBLEM_SITE_FAILING,
+                                              PROBLEM_NOTICE_WARNING, PROBLEM_NOTICE_OVERDUE};
     const struct unit_notices *notices = registry_notices_of(scheduler->registry, unit);
 
     for (size_t i = 0; notices != NULL && i < ARRAY_SIZE(kinds); i++)

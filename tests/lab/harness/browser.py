@@ -3,7 +3,7 @@
 
     with Dashboard(build, socket) as dashboard, Browser() as browser:
         tab = browser.open(dashboard.link)
-        tab.wait_text("All is well")
+        tab.wait_text("No known problems")
 
 Both run on this machine, outside the lab's hosts, and use only its loopback interface.
 """

@@ -122,7 +122,7 @@ class Judge:
 
     def unrest(self, is_thorough: bool) -> list[str]:
         def is_fading(problem: dict[str, Any]) -> bool:
-            return not is_thorough and problem["kind"] == "notice-warning" and problem["unit"].startswith(SITES)
+            return not is_thorough and problem["kind"] == "site-failing" and problem["unit"].startswith(SITES)
 
         return ([f"{problem['kind']}: {problem['summary']}: {problem['reason']}" for problem in self.site.problems()
                  if problem["kind"] != "old-data-kept" and not is_fading(problem)]

@@ -27,14 +27,16 @@ const EVENTS_READ = 100;
  * @param {Overview} overview
  * @returns {[Tone, string]}
  */
-function verdict({ errors, warnings, causeCount, settled, unitCount, applications = [] }) {
+function verdict({ errors, warnings, causeCount, settled, unitCount, problems: list, applications = [] }) {
+  const sites = list.filter(({ kind }) => kind === "site-failing");
   const degraded = applications.filter(({ state }) => state === "degraded").length;
   const problems = causeCount ?? errors + warnings;
   if (errors > 0) return ["bad", `${count(problems, "problem")} ${problems === 1 ? "needs" : "need"} attention`];
+  if (sites.length > 0) return ["bad", `Requests to ${sites.length > 1 ? count(sites.length, "site") : sites[0].unit} fail`];
   if (warnings > 0) return ["warn", `No errors, but ${count(problems, "warning")}`];
   if (!settled) return ["busy", "No problems; changes are under way"];
   if (degraded > 0) return ["warn", `No errors, but ${count(degraded, "degraded application")}`];
-  return ["good", unitCount > 0 ? "All is well" : "The cluster is ready for its first unit"];
+  return ["good", unitCount > 0 ? "No known problems" : "The cluster is ready for its first unit"];
 }
 
 /** @param {Overview} overview */
