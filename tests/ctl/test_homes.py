@@ -37,6 +37,7 @@ def test_move_warns_of_outdated_copies(b: Bench) -> None:
 
 def test_clean_says_what_it_has_deleted(b: Bench) -> None:
     b.fake.on("POST", "/clean", times=1, status=409, json={"error": {"code": 409, "message": "web.service is started"}})
-    b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"], "displaced": 2, "displacedOn": ["a", "b"]})
+    b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"],
+                                      "displaced": 2, "displacedOn": ["a", "b"]})
     b.expect(["clean", "--what=state", "web", "db"], 1,
              [" (node1): deleted /var/lib/db, /var/lib/db-log", "cleaned on a, b: deleted 2 earlier"], ["web.service is started"])

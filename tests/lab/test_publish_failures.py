@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import time
 
+import test_dashboard
 from fleet import Cluster
 from lab import Host, wait_until
 from publishing import PUBLISH
@@ -28,6 +29,7 @@ class Handler(socketserver.StreamRequestHandler):
         time.sleep({"hang": 600, "slow": 12}.get(fault, 0))
         if fault != "close":
             self.wfile.write(f"HTTP/1.0 {fault if fault.isdigit() else 200} X\\r\\n\\r\\n".encode())
+socketserver.TCPServer.allow_reuse_address = True
 socketserver.TCPServer.handle_error = lambda *_: None
 socketserver.ThreadingTCPServer(("", int(os.environ["PORT"])), Handler).serve_forever()
 """
@@ -91,7 +93,7 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     assert "http://spread.test" in (said := site.ctl("status")) and "warnings): requests to " in said, said
     problem = reported(site)["spread@"]
     assert "responding with 500" in site.ctl(*problem["advice"].split()[1:])
-    site.ctl(*problem["reason"].split("if the new revision 2 is the cause, run: fleetctl ")[1].split())
+    site.ctl(*problem["reason"].split("if the new revision 2 is the cause, run: fleetctl ")[1].split(), "--no-block")
     wait_until(lambda: "rollback" not in reported(site)["spread@"]["reason"], 60, "the advice to end with the rollback")
     site.ctl("is-system-running")
     site.ctl("apply", "/root/sites/closes.service")
@@ -106,3 +108,16 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     assert "requests" not in site.ctl("list-notices") + site.ctl("list-applications")
     events = site.ctl("events", "--unit=spread@.service")
     assert events.count("problem.began") == 1, events
+
+
+@lab_test(tier="long", hosts=1, topic="dashboard", deadline_s=300)
+def test_the_headline_names_a_failing_site(cluster: Cluster) -> None:
+    test_dashboard.ctl(cluster, "set", "service_network=10.96.0.0/16")
+    test_dashboard.start(cluster, "site.service",
+                         "[Service]\nExecStart=python3 -m http.server 8099\n[X-Fleet]\nAnnounce=8099\nPublish=http://site.test\n")
+    warn = "fleetctl notify requests --unit=site --severity=warning down"
+    test_dashboard.start(cluster, "proxy.service", f"[Service]\nExecStart=sh -c 'while sleep 2; do {warn}; done'\n"
+                         "LoadCredential=fleet.routes\n[X-Fleet]\nMayNotify=requests\nMountCredentials=yes\n")
+    with test_dashboard.visit(cluster, "#/") as tab:
+        tab.wait_text("Requests to site.service fail", "h1")
+        tab.wait_text("fleetctl journal site.service", "[aria-label=Problems]")

@@ -223,8 +223,7 @@ def test_data_of_destroyed_units_is_listed_until_it_is_cleaned(cluster: Cluster)
     user = User(cluster)
     home, former = cluster.hosts
     for name in ("db", "web"):
-        user.host.write(f"/root/shop/{name}.service", f"[Service]\nExecStart=sleep infinity\nStateDirectory={name}\n"
-                                                      f"[X-Fleet]\nSticky=yes\nMachineID={home.machine_id}\n")
+        user.host.write(f"/root/shop/{name}.service", f"{SLEEPS}StateDirectory={name}\n[X-Fleet]\nMachineID={home.machine_id}\n")
     user.says("apply /root/shop")
     wait_until(lambda: [data["group"]["requiredCount"] for data in json.loads(user.says("list-data -o json"))] == [1, 1],
                30, "the homes to record their directories")
@@ -234,6 +233,7 @@ def test_data_of_destroyed_units_is_listed_until_it_is_cleaned(cluster: Cluster)
     user.says("destroy web")
     assert user.says("list-data --all --no-legend db").split() == ["db.service", "shop", home.name, "db", "(destroyed)"]
     for host in cluster.hosts:
-        host.write(f"/var/lib/.fleet-move-{ID}1-db/rows", "old")
-    user.says("clean --what=state db", f"({home.name}): deleted /var/lib/db", f"on {home.name}, {former.name}: deleted 2 earlier")
+        host.write("/var/lib/db/rows", "old")
+        restore(host, 1, "db")
+    user.says("clean --what=state db", f"({home.name}): deleted /var/lib/db", f"on {home.name}, {former.name}: deleted 2")
     assert listed("--all") == ["web.service"]
