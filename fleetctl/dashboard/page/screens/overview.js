@@ -32,7 +32,7 @@ function verdict({ errors, warnings, causeCount, settled, unitCount, problems: l
   const degraded = applications.filter(({ state }) => state === "degraded").length;
   const problems = causeCount ?? errors + warnings;
   if (errors > 0) return ["bad", `${count(problems, "problem")} ${problems === 1 ? "needs" : "need"} attention`];
-  if (sites.length > 0) return ["bad", `Requests to ${sites.length > 1 ? count(sites.length, "site") : sites[0].unit} fail`];
+  if (sites.length > 0) return ["bad", `Requests to ${sites.length > 1 ? count(sites.length, "site") : sites[0]?.unit} fail`];
   if (warnings > 0) return ["warn", `No errors, but ${count(problems, "warning")}`];
   if (!settled) return ["busy", "No problems; changes are under way"];
   if (degraded > 0) return ["warn", `No errors, but ${count(degraded, "degraded application")}`];
