@@ -21,6 +21,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/guards.c fleetctl/compose/guards.h \
 	fleetctl/compose/keep.c fleetctl/compose/keep.h \
 	fleetctl/compose/messages.c fleetctl/compose/messages.h \
+	fleetctl/compose/programs.c fleetctl/compose/programs.h \
 	fleetctl/compose/record.c fleetctl/compose/record.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \

@@ -64,6 +64,7 @@ paths:
       x-role: viewer
       parameters:
         - {name: unit, in: query, schema: {type: string}, description: "Only this unit."}
+        - {name: data, in: query, schema: {type: string}, description: "Only the units that may have written this directory, volume:NAME or path."}
         - $ref: onlyMachine
         - $ref: stale
       responses:
@@ -86,6 +87,7 @@ paths:
                     directories: {$ref: Strings, description: "The directories below /var/lib that must exist."}
                     ifLost: {type: string, description: "Advice for a person: how to run the unit again if this home will not return."}
                     leftByApplication: {type: boolean, description: "The destroyed unit was part of an application."}
+                    leftData: {$ref: Strings, description: "The directories, volumes and paths that the destroyed unit may have written."}
                     staysInDrain: {type: boolean, description: "The unit fits on no other machine, and its replicated data stays available without it."}
               leftOut: {$ref: Count}
     post:

@@ -25,6 +25,7 @@ void build_done(void *data)
 
     free(build->repository);
     free(build->tag);
+    json_decref(build->settings);
     image_files_done(&build->saved);
 }
 
@@ -144,6 +145,7 @@ static int inspect(struct build *build, const char *platform, struct err *err)
                        build->program, system, architecture, platform);
     memcpy(build->id, id, sizeof build->id);
     take_fingerprint(build, image);
+    build->settings = json_incref(json_object_get(image, "Config"));
     return 0;
 }
 

@@ -2,6 +2,8 @@
 /* Runs this computer's Docker or Podman. Their output goes to standard error. */
 #pragma once
 
+#include <jansson.h>
+
 #include "fleetctl/builds/recipe.h"
 #include "fleetctl/files/image_files.h"
 
@@ -17,6 +19,7 @@ struct build {
     /* Of the layers and of the settings for containers. Unlike the ID, it ignores the time and the provenance
      * of the build. */
     char fingerprint[FINGERPRINT_SIZE + 1];
+    json_t *settings;         /* For containers: "Env", "Labels" and so on. */
     struct image_files saved; /* Empty before builder_save(). */
     bool is_first;            /* After builder_prune(): the builder has no other image of the recipe. */
 };

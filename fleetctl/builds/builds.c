@@ -53,6 +53,14 @@ struct name_map *builds_recipes(struct ctl *ctl)
     return &builds_of(ctl)->recipes;
 }
 
+const json_t *builds_settings(struct ctl *ctl, const struct local_file *unit)
+{
+    NAME_MAP_FOREACH (struct build, build, &builds_of(ctl)->results)
+        if (unit->image != NULL && unit->image->source == &build->saved)
+            return build->settings;
+    return NULL;
+}
+
 void builds_done(struct ctl *ctl)
 {
     _cleanup_(freep) struct builds *builds = TAKE_PTR(ctl->builds);

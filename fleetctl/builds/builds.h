@@ -24,4 +24,8 @@ struct name_map *builds_recipes(struct ctl *ctl);
  * text. */
 int builds_resolve(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err);
 
+/* The "Config" of the unit's image, as the builder prints it. Borrowed. NULL: this command has not built it.
+ */
+const json_t *builds_settings(struct ctl *ctl, const struct local_file *unit);
+
 void builds_done(struct ctl *ctl);

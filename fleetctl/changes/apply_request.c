@@ -253,6 +253,8 @@ void apply_request_print_warnings(struct apply_request *request, const json_t *r
 static int check_taken(struct apply_request *request, const struct ctl *ctl, const json_t *replies,
                        struct err *err)
 {
+    const char *or_force = ctl->options.force ? "" : ", or use --force";
+
     JSON_FOREACH (unit, replies) {
         const bool is_taken = ctl_api_flag(unit, "taken") &&
                               (request->compose == NULL || !request->compose->takes_over),
@@ -266,7 +268,8 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
             return err_set(
                 err, -EEXIST,
                 "nothing was changed, because a unit may start without its data: set MachineID= as "
-                "shown above, or use --force");
+                "shown above%s",
+                or_force);
         if (is_taken)
             return err_set(err, -EEXIST,
                            "nothing was changed, because units belong to another application: rename them, "
@@ -274,7 +277,8 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
                            ctl->options.as != NULL ? "another " : "");
         return err_set(err, -EINVAL,
                        "nothing was changed, because a container needs a service network: set one as shown "
-                       "above, or use --force");
+                       "above%s",
+                       or_force);
     }
     return 0;
 }
@@ -294,6 +298,9 @@ static int try_first(struct apply_request *request, struct ctl *ctl, bool warns,
 
     if (refusal < 0)
         return refusal;
+    JSON_FOREACH (unit, replies)
+        if (request->compose != NULL && !streq(ctl_api_text(unit, "action"), "unchanged"))
+            name_set_add(&request->compose->released, ctl_api_text(unit, "name"));
     JSON_FOREACH (unit, replies)
         if (ctl_api_flag(unit, "destroyed")) {
             print_line("Pruning unit %s: its %s", ctl_api_text(unit, "name"),
@@ -380,10 +387,10 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     if (r == 0)
         r = files_upload(&sent, dry_run, err);
     if (r == 0 && !dry_run && request->compose != NULL) {
-        r = compose_credentials_store(request->compose, err);
-        if (name_set_count(&request->compose->changed) >
-            0) /* The dry run has checked it, before these restarts. */
+        /* The dry run has checked the version, before the restarts for credentials. */
+        if (name_set_count(&request->compose->changed) > 0)
             json_object_del(request->change.more, "ifVersion");
+        r = compose_credentials_store(request->compose, err);
     }
     if (r < 0)
         return r;

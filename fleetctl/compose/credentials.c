@@ -41,10 +41,8 @@ static const char *find_gap(struct compose *c, const struct project_credential *
                                     : "it is external or empty";
 }
 
-static int put(struct compose *c, const char *name, const char *key, const char *value, bool only_new,
-               struct err *err)
+static int put(struct compose *c, const char *name, const json_t *body, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:b}", key, value, "onlyNew", only_new);
     const char *path =
         project_text(&c->project, "credentials/%s", project_keep(&c->project, ctl_api_escape(name)));
     const int r =
@@ -56,7 +54,9 @@ static int put(struct compose *c, const char *name, const char *key, const char 
 static bool has_value(struct compose *c, const char *name, const struct project_credential *credential)
 {
     struct err err = {0};
-    const int r = c->result < 0 ? 0 : put(c, name, "trialValue", read_value(c, credential), true, &err);
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:s, s:b}", "trialValue", read_value(c, credential), "onlyNew", true);
+    const int r = c->result < 0 ? 0 : put(c, name, body, &err);
 
     if (r < 0 && r != -EEXIST)
         c->result = err_set(&c->err, r, "%s", err.text);
@@ -147,23 +147,27 @@ static void compare(struct compose *c, const struct project_credential *credenti
         print_error("Credential %s keeps the cluster's value, because %s", name, gap);
 }
 
-/* Whether the unit gets the value of a stored credential, under any name, or its allowed replacement. */
-static bool keeps_value(struct compose *c, const struct compose_unit *unit, const char *name,
-                        const char *target)
+/* Whether the unit still gets one of its old 'secrets', or the allowed replacement. It may get the value
+ * under a new name, but another old secret with the same value is no substitute. */
+static bool keeps_value(struct compose *c, const struct compose_unit *unit, const struct name_map *secrets,
+                        const struct variable *secret)
 {
-    const struct strlist *names = &unit->rules->quadlet->secrets;
+    struct name_map present = {0};
+    bool keeps = false;
 
-    if (strlist_has(names, name))
-        return true;
-    for (size_t i = 0; i < names->count; i++) {
-        const struct project_credential *credential = name_map_get(&c->project.credentials, names->items[i]);
+    secrets_list(&c->project, unit->file, &present);
+    NAME_MAP_FOREACH (struct variable, new, &present) {
+        const struct project_credential *credential = name_map_get(&c->project.credentials, new->value);
+        const struct variable *old = name_map_get(secrets, name_map_name(new));
 
-        if (credential != NULL && find_gap(c, credential) == NULL &&
-            ((c->ctl->options.update_credentials && streq(credential->target, target)) ||
-             has_value(c, name, credential)))
-            return true;
+        if (!keeps && (old == NULL || old == secret))
+            keeps =
+                streq(new->value, secret->value) || (credential != NULL && find_gap(c, credential) == NULL &&
+                                                     ((c->ctl->options.update_credentials && old == secret) ||
+                                                      has_value(c, secret->value, credential)));
     }
-    return false;
+    name_map_done(&present, NULL);
+    return keeps;
 }
 
 /* A newer converter may find a secret that a kept unit has as plain text. */
@@ -194,7 +198,7 @@ void compose_credentials_guard(struct compose *c)
             continue;
         secrets_list(p, old->file, &secrets);
         NAME_MAP_FOREACH (struct variable, secret, &secrets)
-            if (!keeps_value(c, old->successor, secret->value, name_map_name(secret)))
+            if (!keeps_value(c, old->successor, &secrets, secret))
                 compose_object_to_loss(
                     c, old->successor,
                     project_text(p, "it loses the secret that it has as %s", name_map_name(secret)),
@@ -225,16 +229,47 @@ json_t *compose_credentials_omit(struct compose *c, const json_t *units)
     return copy;
 }
 
+static const json_t *users_of(const json_t *stored, const char *name)
+{
+    return json_object_get(ctl_api_find(stored, "name", name), "units");
+}
+
+/* Each revision brings all current values. So a unit needs no restart for this credential if the release, or
+ * a credential that is yet to be changed, gives it a revision. That also holds if an interrupted command is
+ * repeated. */
+static bool needs_restart(const struct compose *c, const json_t *stored, const char *name)
+{
+    JSON_FOREACH (unit, users_of(stored, name)) {
+        bool gets_revision = name_set_has(&c->released, json_string_value(unit) ?: "");
+
+        NAME_SET_FOREACH (later, &c->changed)
+            gets_revision |= ctl_api_contains(users_of(stored, later->name), unit);
+        if (!gets_revision)
+            return true;
+    }
+    return false;
+}
+
 int compose_credentials_store(struct compose *c, struct err *err)
 {
+    _cleanup_(json_decrefp) json_t *stored = NULL;
+    int r = name_set_count(&c->changed) > 0
+                ? ctl_read_all(c->ctl, "credentials", "credentials", false, &stored, err)
+                : 0;
+
+    if (r < 0)
+        return r;
     NAME_MAP_FOREACH (struct project_credential, credential, &c->project.credentials) {
         const char *name = name_map_name(credential);
         const bool is_new = name_set_has(&c->missing, name);
-        int r;
+        _cleanup_(json_decrefp) json_t *body = NULL;
 
         if (!is_new && !name_set_has(&c->changed, name))
             continue;
-        r = put(c, name, "value", read_value(c, credential), is_new, err);
+        name_set_remove(&c->changed, name);
+        body = json_pack("{s:s, s:b, s:b}", "value", read_value(c, credential), "onlyNew", is_new,
+                         "noRestart", !is_new && !needs_restart(c, stored, name));
+        r = put(c, name, body, err);
         if (r < 0)
             return r;
         print_line("Credential %s is %s", name, is_new ? "set" : "changed");

@@ -18,7 +18,8 @@ const char *compose_credential_record(struct project *p, const struct project_cr
  * stored. */
 json_t *compose_credentials_omit(struct compose *c, const json_t *units);
 
-/* Stores the missing and the changed ones. The latter begin to restart their units. */
+/* Stores the missing and the changed ones. The latter restart their units once, except those in 'released'.
+ */
 int compose_credentials_store(struct compose *c, struct err *err);
 
 /* After the change: names the credentials that have lost their units, or removes those of a preview. */

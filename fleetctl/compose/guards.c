@@ -3,25 +3,26 @@
 
 #include "fleetctl/compose/guards.h"
 
+#include "fleetctl/compose/programs.h"
 #include "fleetctl/compose/record.h"
+#include "fleetctl/convert/mounts.h"
 #include "units/quadlet/rules.h"
-
-/* Another major version of these cannot read the data, or changes it so that the old one cannot. */
-#define DATABASES                                                                               \
-    "postgres postgresql postgis pgvector timescaledb* mysql* mariadb percona* mongo mongodb* " \
-    "elasticsearch opensearch influxdb rabbitmq"
 
 /* ---- places ---- */
 
 static const char *plain_path(struct project *p, const char *path)
 {
-    return project_strip(p, "", path, "/");
+    return mounts_clean_path(p, path, "..") + strlen(".");
 }
 
+/* A path may lead into a volume. */
 static const char *place_of(struct project *p, const struct quadlet_mount *mount)
 {
-    return mount->volume != NULL ? project_text(p, "the volume %s", mount->volume)
-                                 : plain_path(p, mount->source);
+    const char *path = plain_path(p, mount->source);
+    _cleanup_(freep) char *data =
+        mount->volume != NULL ? xasprintf(QUADLET_VOLUME_PREFIX "%s", mount->volume) : state_data_at(path);
+
+    return data != NULL ? project_keep(p, state_describe_data(data)) : path;
 }
 
 static bool is_within(const char *path, const char *directory)
@@ -47,35 +48,40 @@ static const struct quadlet_mount *find_mount(struct project *p, const struct co
     return NULL;
 }
 
-/* Adds "TARGET" for each tmpfs and each mount with data. */
-static void list_targets(struct project *p, const struct compose_unit *unit, struct strlist *ret)
+/* Adds the target of each tmpfs, of each mount with data, and of any mount at one of the paths in 'data'. */
+static void list_targets(struct project *p, const struct compose_unit *unit, const struct strlist *data,
+                         struct strlist *ret)
 {
     const struct quadlet *quadlet = unit->rules->quadlet;
 
     UNIT_OPTION_FOREACH (option, unit->file, "Container", "Tmpfs")
         strlist_take(ret, xstrndup(option->value, strcspn(option->value, ":")));
     for (size_t i = 0; i < quadlet->mount_count; i++)
-        if (quadlet->mounts[i].is_volume || quadlet_mount_has_state(&quadlet->mounts[i]))
+        if (quadlet->mounts[i].is_volume || quadlet_mount_has_state(&quadlet->mounts[i]) ||
+            strlist_has(data, plain_path(p, quadlet->mounts[i].target)))
             strlist_add(ret, plain_path(p, quadlet->mounts[i].target));
 }
 
-/* Adds the paths in the unit's variables and command. 'ret_data' gets those behind a name such as PGDATA. */
-static void list_paths(struct project *p, const struct compose_unit *unit, struct strlist *ret,
-                       struct strlist *ret_data)
+/* Adds the paths in the unit's variables, command and working directory. 'ret_data' gets those behind a name
+ * such as PGDATA. */
+static void list_paths(struct project *p, const struct compose_unit *unit, bool with_image,
+                       struct strlist *ret, struct strlist *ret_data)
 {
     _cleanup_(strlist_done) struct strlist texts = {0};
 
     quadlet_list(unit->file, "Container", "Environment", &texts);
+    quadlet_list(unit->file, "Container", "Entrypoint", &texts);
     quadlet_list(unit->file, "Container", "Exec", &texts);
+    quadlet_list(unit->file, "Container", "WorkingDir", &texts);
+    if (with_image)
+        quadlet_list(unit->file, XFLEET_SECTION, RECORD_DATA_PATH, &texts);
     for (size_t i = 0; i < texts.count; i++)
-        for (char *rest = texts.items[i], *word, *name = NULL; (word = strsep(&rest, " =\"'")) != NULL;) {
+        for (char *rest = texts.items[i], *word, *name = NULL; (word = strsep(&rest, " =,\\\"'")) != NULL;) {
             if (str_has_prefix(word, "sqlite:///") || str_has_prefix(word, "file:/"))
                 word = strchr(word, '/') + strspn(strchr(word, '/'), "/") - 1;
             if (word[0] == '/')
                 strlist_add(ret, plain_path(p, word));
-            if (word[0] == '/' && name != NULL &&
-                matches_any(project_lower(p, name),
-                            "*data *data?dir* *datadir *data?path *dbpath *db?path --dir -d"))
+            if (word[0] == '/' && name != NULL && compose_names_data(p, name))
                 strlist_add(ret_data, plain_path(p, word));
             name = word[0] != '\0' ? word : name;
         }
@@ -96,16 +102,20 @@ static const char *find_detour(struct project *p, const struct compose_unit *old
 {
     _cleanup_(strlist_done) struct strlist old_targets = {0}, targets = {0}, old_paths = {0}, paths = {0},
                                            old_data = {0}, data = {0};
+    /* The variables of an image are known only if fleet has built it. */
+    const bool are_built = record_has(old->file, RECORD_CHECKSUM, NULL) &&
+                           !quadlet_pulls(old->rules->quadlet) &&
+                           !quadlet_pulls(old->successor->rules->quadlet);
     const char *path;
 
-    list_targets(p, old, &old_targets);
-    list_targets(p, old->successor, &targets);
-    list_paths(p, old, &old_paths, &old_data);
-    list_paths(p, old->successor, &paths, &data);
+    list_paths(p, old, are_built, &old_paths, &old_data);
+    list_paths(p, old->successor, are_built, &paths, &data);
+    list_targets(p, old, &old_data, &old_targets);
+    list_targets(p, old->successor, &old_data, &targets);
     if ((path = find_lacking(&targets, &old_targets, target)) != NULL)
         return project_text(p, "the new mount at %s hides a part of", path);
     if ((path = find_lacking(&old_paths, &paths, target)) != NULL)
-        return project_text(p, "its variables and command no longer name %s in", path);
+        return project_text(p, "its settings no longer name %s in", path);
     for (size_t i = 0; i < old_targets.count; i++)
         strlist_add(&old_data, old_targets.items[i]);
     path = find_lacking(&data, &old_data, "");
@@ -126,40 +136,6 @@ static void check_mount(struct compose *c, const struct compose_unit *old, const
                 : "restore that mount");
     else if ((detour = find_detour(p, old, target)) != NULL)
         compose_object_to_loss(c, old->successor, project_text(p, "%s %s", detour, place), "undo that");
-}
-
-/* ---- programs ---- */
-
-/* "postgres:17" for docker.io/library/postgres:17.2-alpine. A tag such as 0.8-pg17 has the version behind
- * "pg". */
-static const char *major_version(struct project *p, const char *image)
-{
-    const char *repository = project_keep(p, quadlet_repository(image)), *tag = image + strlen(repository);
-    size_t size;
-
-    tag = tag[0] != ':' ? "" : strstr(tag, "pg") != NULL ? strstr(tag, "pg") + strlen("pg") : tag + 1;
-    size = strspn(tag, DIGITS);
-    if (tag[size] == '.' && matches_any(basename(repository), "mysql* mariadb percona* mongo*"))
-        size += 1 + strspn(tag + size + 1, DIGITS); /* Their major versions have two numbers. */
-    return project_strip(p, "", project_text(p, "%s:%.*s", basename(repository), (int)size, tag), ":");
-}
-
-static void check_program(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
-{
-    struct project *p = &c->project;
-    const char *before = major_version(p, old->rules->quadlet->image),
-               *after = major_version(p, new->rules->quadlet->image),
-               *host = unit_file_last(old->file, "Container", "HostName");
-
-    if (matches_any(project_keep(p, quadlet_repository(before)), DATABASES) && !streq(before, after))
-        compose_object_to_loss(
-            c, new,
-            project_text(p, "%s has written its data, which %s may not read, or may convert", before, after),
-            "keep that image until you have a dump");
-    if (str_has_prefix(before, "rabbitmq") && host[0] != '\0' &&
-        !streq(host, unit_file_last(new->file, "Container", "HostName")))
-        compose_object_to_loss(c, new, "RabbitMQ finds its data by its host name, which changes",
-                               project_text(p, "add \"hostname: %s\"", host));
 }
 
 /* ---- writers ---- */
@@ -198,6 +174,61 @@ static void check_writer(struct compose *c, const struct compose_unit *new, cons
             c, new,
             project_text(p, "its replicas write to %s at once, or to a separate one on each machine", place),
             remedy);
+}
+
+/* ---- the data of destroyed units ---- */
+
+static bool has_stored_writer(const struct compose *c, const char *data)
+{
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
+        if (old->is_own && state_is_within_any(data, &old->rules->state.written))
+            return true;
+    return false;
+}
+
+/* Describes data that a destroyed unit has left, and that no service has taken over; NULL: there is none.
+ * 'key' is a parameter of GET /homes. */
+static const char *find_left(struct compose *c, const char *key, const char *value)
+{
+    struct project *p = &c->project;
+    _cleanup_(json_decrefp) json_t *reply =
+        compose_get(c, project_text(p, "homes?%s=%s", key, project_keep(p, ctl_api_escape(value))), NULL);
+
+    JSON_FOREACH (home, json_object_get(reply, "homes"))
+        JSON_FOREACH (item, json_object_get(home, "leftData")) {
+            const char *data = streq(key, "data") ? value : json_string_value(item) ?: "";
+
+            if (!has_stored_writer(c, data))
+                return project_text(p, "the data that the destroyed %s has left in %s on %s",
+                                    ctl_api_text(home, "unit"), project_keep(p, state_describe_data(data)),
+                                    ctl_api_text(home, "hostname"));
+        }
+    return NULL;
+}
+
+/* The cluster remembers the data of a destroyed unit, but not its file. So the user must compare. */
+static void check_return(struct compose *c, const struct compose_unit *new)
+{
+    struct project *p = &c->project;
+    const struct strlist *written = &new->rules->state.written;
+    const char *left;
+    bool gets_data = false;
+
+    for (size_t i = 0; i < written->count; i++) {
+        if (has_stored_writer(c, written->items[i]) ||
+            (left = find_left(c, "data", written->items[i])) == NULL)
+            continue;
+        gets_data = true;
+        compose_object(c, new->draft, c->ctl->options.force && !c->takes_over,
+                       project_text(p, "it gets %s", left),
+                       c->takes_over ? "add that mount in a later release"
+                                     : "check that its image's version, its paths and its passwords fit that "
+                                       "data, and use --force");
+    }
+    if (!gets_data && new->draft->stored == NULL &&
+        (left = find_left(c, "unit", project_text(p, "%s.service", new->draft->name))
+                    ?: find_left(c, "unit", project_text(p, "%s@1.service", new->draft->name))) != NULL)
+        compose_object_to_loss(c, new, project_text(p, "it returns without %s", left), "restore that mount");
 }
 
 /* ---- protections ---- */
@@ -261,6 +292,11 @@ static void check_placement(struct compose *c, const struct compose_unit *old, c
     }
 }
 
+static bool is_sticky(const struct requirements *rules)
+{
+    return rules->state.sticky == STICKY_YES || state_is_sticky_by_volume(rules);
+}
+
 static void check_successor(struct compose *c, const struct compose_unit *old)
 {
     const struct compose_unit *new = old->successor;
@@ -278,12 +314,12 @@ static void check_successor(struct compose *c, const struct compose_unit *old)
     for (size_t i = 0; i < quadlet->mount_count; i++)
         if (quadlet_mount_has_state(&quadlet->mounts[i]))
             check_mount(c, old, &quadlet->mounts[i]);
-    check_program(c, old, new);
+    compose_check_program(c, old, new);
     if (compose_is_orphan(c, old))
         check_placement(c, old, new);
-    if (new->rules->state.sticky == STICKY_NO)
-        compose_object_to_loss(c, new, "with Sticky=no, it may start on a machine without its data",
-                               "remove that key");
+    if (is_sticky(old->rules) && !is_sticky(new->rules) && !new->rules->global)
+        compose_object_to_loss(c, new, "it is no longer sticky, and may start on a machine without its data",
+                               "write Sticky=yes");
 }
 
 /* The preview could take the port on the machine to which the original would fail over. */
@@ -312,10 +348,13 @@ void compose_guard(struct compose *c)
     NAME_MAP_FOREACH (struct compose_unit, new, &c->after) {
         const struct quadlet *quadlet = new->rules->quadlet;
 
-        for (size_t i = 0; i < quadlet->mount_count && !new->is_kept; i++)
+        if (new->is_kept)
+            continue;
+        check_return(c, new);
+        for (size_t i = 0; i < quadlet->mount_count; i++)
             if (quadlet_mount_has_state(&quadlet->mounts[i]))
                 check_writer(c, new, place_of(&c->project, &quadlet->mounts[i]));
-        if (c->project.preview != NULL && !new->is_kept)
+        if (c->project.preview != NULL)
             check_preview_ports(c, new);
     }
 }

@@ -4,6 +4,7 @@
 #include "fleetctl/compose/keep.h"
 
 #include "fleetctl/compose/credentials.h"
+#include "fleetctl/compose/programs.h"
 #include "fleetctl/compose/record.h"
 #include "fleetctl/convert/secrets.h"
 #include "fleetctl/output/output.h"
@@ -11,18 +12,19 @@
 
 static void add_record(struct compose *c, struct compose_unit *unit)
 {
-    unit_file_add(unit->file, XFLEET_SECTION, RECORD_CHECKSUM, unit->draft->checksum);
+    record_add(unit->file, RECORD_CHECKSUM, unit->draft->checksum);
     for (size_t i = 0; i < unit->draft->given.count; i++)
-        if (!record_has(unit->file, RECORD_GIVEN, unit->draft->given.items[i]))
-            unit_file_add(unit->file, XFLEET_SECTION, RECORD_GIVEN, unit->draft->given.items[i]);
+        record_add(unit->file, RECORD_GIVEN, unit->draft->given.items[i]);
+    if (c->project.skips_builds && unit->local->image != NULL) /* The image keeps its build arguments. */
+        record_copy(unit->file, RECORD_GIVEN, unit->draft->stored);
+    compose_record_image(c, unit);
     NAME_SET_FOREACH (target, &unit->draft->implied)
-        unit_file_add(unit->file, XFLEET_SECTION, RECORD_IMPLIED, target->name);
+        record_add(unit->file, RECORD_IMPLIED, target->name);
     NAME_SET_FOREACH (path, &c->project.merged)
-        unit_file_add(unit->file, XFLEET_SECTION, RECORD_MERGED, path->name);
+        record_add(unit->file, RECORD_MERGED, path->name);
     NAME_MAP_FOREACH (struct project_credential, credential, &c->project.credentials)
         if (credential->service == unit->draft)
-            unit_file_add(unit->file, XFLEET_SECTION, RECORD_SECRET,
-                          compose_credential_record(&c->project, credential));
+            record_add(unit->file, RECORD_SECRET, compose_credential_record(&c->project, credential));
 }
 
 /* Image= has the ID of a built image. */

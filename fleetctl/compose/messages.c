@@ -70,7 +70,7 @@ static char *name_keys(const char *text)
     return strbuf_take(&result);
 }
 
-char *compose_reword(const char *message, void *project)
+char *compose_reword(const char *message, struct project *p)
 {
     static const char *const phrases[][2] = {
         {", and convert again", ""},
@@ -90,7 +90,6 @@ char *compose_reword(const char *message, void *project)
         {"fleetctl set-credential and LoadCredential=", "the key secrets"},
         {"add %i to its name, or ", "add "},
     };
-    struct project *p = project;
     const char *text = message;
 
     NAME_MAP_FOREACH (struct draft, d, &p->services)

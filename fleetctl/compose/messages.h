@@ -4,6 +4,6 @@
 
 #include "fleetctl/convert/project.h"
 
-/* An output_rewriter for a struct project. A message about a generated file gets the line and the name of the
+/* The caller owns the result. A message about a generated file gets the line and the name of the
  * service instead, and has keys of x-fleet instead of options. */
-char *compose_reword(const char *message, void *project);
+char *compose_reword(const char *message, struct project *p);

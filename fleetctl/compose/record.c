@@ -14,9 +14,24 @@ bool record_has(const struct unit_file *unit, const char *name, const char *valu
     return false;
 }
 
+void record_add(struct unit_file *unit, const char *name, const char *value)
+{
+    if (!record_has(unit, name, value))
+        unit_file_add(unit, XFLEET_SECTION, name, value);
+}
+
+void record_copy(struct unit_file *unit, const char *name, const struct unit_file *from)
+{
+    if (from != NULL)
+        UNIT_OPTION_FOREACH (option, from, XFLEET_SECTION, name)
+            record_add(unit, name, option->value);
+}
+
 void record_remove(struct unit_file *unit)
 {
     unit_file_remove(unit, XFLEET_SECTION, RECORD_CHECKSUM);
+    unit_file_remove(unit, XFLEET_SECTION, RECORD_DATABASE);
+    unit_file_remove(unit, XFLEET_SECTION, RECORD_DATA_PATH);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_GIVEN);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_IMPLIED);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_MERGED);

@@ -71,6 +71,16 @@ static const struct unit_file *find_stored(struct project *p, const char *name)
     return unit != NULL ? unit->file : NULL;
 }
 
+/* The cluster does not get the --force that starts a second project, so its advice would not work. */
+static char *reword(const char *message, void *data)
+{
+    struct compose *c = data;
+
+    return compose_reword(project_strip(&c->project, "", message,
+                                        c->is_second ? "; to allow it, use fleetctl apply --force" : ""),
+                          &c->project);
+}
+
 /* Prints its notes. Returns whether the result can be applied. */
 static bool convert(struct compose *c, const char *path)
 {
@@ -162,6 +172,7 @@ int compose_read(struct compose **ret, struct apply_files *files, struct ctl *ct
 
     *p = (struct project){.is_direct = true, .preview = ctl->options.as, .find_stored = find_stored};
     p->recipes = builds_recipes(ctl);
+    p->skips_builds = ctl->options.no_build;
     c->ctl = ctl;
     c->is_offline = ctl->api == NULL ||
                     (files->may_repeat && ctl_api_call(ctl->api, "GET", "level", NULL, 0, NULL, NULL) < 0);
@@ -174,7 +185,7 @@ int compose_read(struct compose **ret, struct apply_files *files, struct ctl *ct
     if (r == 0) {
         strlist_add(&files->shipped, top);
         p->output = project_text(p, "%s/", top);
-        output_set_rewriter(compose_reword, p);
+        output_set_rewriter(reword, c);
         r = convert(c, args->items[0]) ? read_units(c, files) : -EINVAL;
     }
     if (c->result < 0)
@@ -202,6 +213,7 @@ void compose_free(struct compose *c)
     name_map_done(&c->after, unit_done);
     name_set_done(&c->missing);
     name_set_done(&c->changed);
+    name_set_done(&c->released);
     compose_done(&c->project);
     free(c);
 }

@@ -32,6 +32,7 @@ struct compose {
     const char *suffix; /* "/PROJECT" or "/PROJECT/PREVIEW": the rest of the application's directory. */
     struct name_map before, after;    /* Unit name -> struct compose_unit */
     struct name_set missing, changed; /* The credentials that are to be set. */
+    struct name_set released;         /* The units that the dry run would change or destroy. */
     bool takes_over;                  /* Its units belong to another application. */
     bool is_second;                   /* The file runs under another project name, too. */
     bool is_refused;

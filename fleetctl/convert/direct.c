@@ -41,6 +41,8 @@ void direct_prepare_service(struct project *p, struct node *service)
     if (!p->is_direct)
         return;
     refuse_misplaced(p, service, true);
+    if (p->skips_builds)
+        node_clear(node_child(node_child(service, "build"), "args"));
     for (struct node *key = service->first; key != NULL; key = key->next) {
         if (streq(key->key, "x-fleet") || !matches_any(key->key, "environment develop x-*"))
             placeholders_fill(p, key, matches_any(key->key, "command entrypoint healthcheck"));

@@ -445,6 +445,23 @@ void keys_convert_volume(struct draft *d)
     convert_keys(d, volume_keys, ARRAY_SIZE(volume_keys));
 }
 
+/* "did you mean KEY?" for a misspelled key of a service; NULL: none is similar. */
+static const char *suggest_key(struct project *p, const char *name)
+{
+    _cleanup_(strlist_done) struct strlist known = {0};
+
+    strlist_add_split(&known,
+                      "build command container_name depends_on deploy entrypoint env_file environment expose "
+                      "healthcheck hostname image links logging networks profiles restart",
+                      ' ');
+    for (size_t i = 0; i < ARRAY_SIZE(service_keys); i++)
+        strlist_add(&known, service_keys[i].path);
+    for (size_t i = 0; i < known.count; i++)
+        if (str_distance(name, known.items[i]) <= 1 && !strlist_has(&known, name))
+            return project_text(p, "did you mean %s?", known.items[i]);
+    return NULL;
+}
+
 void keys_note_unused(struct draft *d, const struct node *node, const char *path)
 {
     for (const struct node *child = node != NULL ? node->first : NULL; child != NULL; child = child->next) {
@@ -460,6 +477,6 @@ void keys_note_unused(struct draft *d, const struct node *node, const char *path
             row++;
         if (leftovers[row].remedy != NULL)
             draft_note(d, leftovers[row].kind, child->at, "%s has no equivalent: %s", name,
-                       leftovers[row].remedy);
+                       suggest_key(d->project, name) ?: leftovers[row].remedy);
     }
 }

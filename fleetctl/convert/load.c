@@ -92,26 +92,29 @@ static const char *first_fault(const struct project *p)
 /* Version 3.1 ignored x-fleet, so a file that converts without that key must still convert. */
 static void convert_leniently(struct project *p, const char *file_name)
 {
-    _cleanup_(compose_done) struct project trial = {0};
-    struct project input = *p;
-    const char *warning;
+    const struct project input = *p;
+    struct project strict;
 
     compose_convert(p, file_name);
     if (p->is_direct || !p->has_fleet_keys || first_fault(p) == NULL)
         return;
-    input.ignores_fleet_keys = true;
-    input.texts = (struct strlist){0};
-    trial = input;
-    compose_convert(&trial, file_name);
-    if (first_fault(&trial) != NULL)
-        return;
-    warning = project_text(p, "%s; until then, x-fleet of all services is ignored", first_fault(p));
-    input.texts = p->texts; /* They include the input's. */
-    p->texts = (struct strlist){0};
-    compose_done(p);
+    /* Drafts point to their project, so both attempts run in *p. They share the texts. */
+    strict = *p;
     *p = input;
-    name_set_add(&p->warnings, warning);
+    p->texts = strict.texts;
+    p->ignores_fleet_keys = true;
     compose_convert(p, file_name);
+    if (first_fault(p) == NULL) {
+        name_set_add(&p->warnings, project_text(p, "%s; until then, x-fleet of all services is ignored",
+                                                first_fault(&strict)));
+        strict.texts = (struct strlist){0};
+        compose_done(&strict);
+    } else {
+        strict.texts = p->texts;
+        p->texts = (struct strlist){0};
+        compose_done(p);
+        *p = strict;
+    }
 }
 
 void compose_load(struct project *p, const char *path)

@@ -25,8 +25,7 @@
 
 #define BOUND_VOLUME "bound volume"
 
-/* One spelling for each relative path: "./a/b". 'parent' replaces a leading "..". */
-static const char *clean_path(struct project *p, const char *path, const char *parent)
+const char *mounts_clean_path(struct project *p, const char *path, const char *parent)
 {
     _cleanup_(strlist_done) struct strlist parts = {0}, kept = {0};
     size_t depth = 0;
@@ -155,7 +154,8 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
 
 static void add_files(struct draft *d, const struct mount *m)
 {
-    const char *to = project_text(d->project, "files%s", clean_path(d->project, m->source, "_parent") + 1),
+    const char *to = project_text(d->project, "files%s",
+                                  mounts_clean_path(d->project, m->source, "_parent") + 1),
                *why;
 
     if (!m->is_read_only && matches_any(basename(m->source), DATA_FILES))
@@ -342,7 +342,7 @@ static const char *read_mount(struct project *p, struct node *item, struct mount
         m->source = project_text(p, ".%s", m->source + strlen(p->real_directory));
     if (m->source[0] != '/' && m->source[0] != '\0' &&
         (m->source[0] == '.' || strchr(m->source, '/') != NULL || is_bind(type)))
-        m->source = clean_path(p, m->source, "..");
+        m->source = mounts_clean_path(p, m->source, "..");
     return type;
 }
 
@@ -394,7 +394,7 @@ void mounts_add_volume(struct draft *d, struct node *item)
     else if (m.source[0] == '\0')
         data_add_anonymous(d, &m);
     else if (m.source[0] == '/')
-        data_add_path(d, &m, clean_path(p, m.source, "..") + 1);
+        data_add_path(d, &m, mounts_clean_path(p, m.source, "..") + 1);
     else if (m.source[0] == '.')
         add_relative(d, &m);
     else if (definition != NULL)
@@ -410,13 +410,13 @@ static void add_inner(struct draft *d, const struct name_map *mounts, const stru
 {
     struct project *p = d->project;
     _cleanup_(project_file_done) struct project_file file = {0};
-    const char *top = clean_path(p, outer->target, "..") + 1;
+    const char *top = mounts_clean_path(p, outer->target, "..") + 1;
     struct mount inner = *outer;
 
     inner.source = source;
     inner.target = project_text(p, "%s%s", top, source + strlen(outer->source));
     NAME_MAP_FOREACH (struct mount, other, mounts) { /* Another mount may hide that part of the directory. */
-        const char *target = clean_path(p, other->target, "..") + 1;
+        const char *target = mounts_clean_path(p, other->target, "..") + 1;
 
         if (!project_spend(p, outer->at, strlen(target)) ||
             (is_below(target, top) && is_below(inner.target, target)))

@@ -22,3 +22,6 @@ void mounts_add_secret(struct draft *d, struct node *item);
 /* Mounts the volumes that lie within the service's relative directories. All services must have their mounts.
  */
 void mounts_add_nested(struct draft *d);
+
+/* One spelling for each relative path: "./a/b". 'parent' replaces a leading "..". */
+const char *mounts_clean_path(struct project *p, const char *path, const char *parent);

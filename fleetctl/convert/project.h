@@ -71,6 +71,7 @@ struct project {
     /* The caller sets these for a direct conversion, which "apply" repeats for each release. Its result must
      * not depend on the computer (docs/design/compose.md). The caller also fills 'merged'. */
     bool is_direct;
+    bool skips_builds;   /* --no-build */
     const char *preview; /* The name of --as, or NULL. */
     const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
 

@@ -94,6 +94,7 @@ def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
                      ("environment: {PASSWORD: $NO_PASSWORD}", "${NO_PASSWORD:-} if it may be empty"),
                      ("volumes: ['~/data:/data']", "depends on the user"),
                      ("x-fleet: {publish: 'https://a.test'}", "did you mean Publish?"),
+                     ("enviroment: {A: b}", "did you mean environment?"), ("cap-add: [CHOWN]", "did you mean cap_add?"),
                      ("x-fleet: {Publish: a.test}", "needs a URL"),
                      ("x-fleet: {Publish: 'https://a.test'}", '{Publish: "https://a.test 8080"}'),
                      ("x-fleet: {UpdateWatchSec: soon}", "service web"), ("x-fleet: [Sticky=yes]", "needs a mapping"),

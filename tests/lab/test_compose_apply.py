@@ -85,6 +85,10 @@ def check_refusals(project: Project) -> None:
         ({"db": db | {"environment": db["environment"] | {"PGDATA": "/data/18"}}}, "no longer name /data/pg"),
         ({"db": db | {"command": "serve --datadir /srv"}}, "new data directory /srv"),
         ({"db": db | {"image": db["image"].replace(":17", ":18")}}, "mysql-lab:17 has written its data"),
+        ({"db": db | {"entrypoint": "serve --datadir /srv"}}, "new data directory /srv"),
+        ({"db": db | {"volumes": [*db["volumes"], "/srv:/data/pg:ro"]}}, "hides a part"),
+        ({"db": db | {"deploy": {"mode": "replicated-job"}, "x-fleet": {}}}, "x-fleet: {Sticky: yes}"),
+        ({"web": web | {"volumes": ["/var/lib//containers/./storage/volumes/systemd-edits-data/_data:/a"]}}, "the data of db"),
         ({"db": db | {"scale": 2, "x-fleet": {}}}, "its replicas write"),
         ({"db": db | {"x-fleet": {}}}, 'it loses x-fleet: {MirrorIntervalSec: "1h"}'),
         ({"db": db | {"x-fleet": {"Sticky": "no"}}}, "without its data"),
@@ -200,12 +204,84 @@ def test_defaults_and_new_names_change_nothing_in_silence(cluster: Cluster) -> N
     project.run(APPLY, 1, "it was applied with MODE")
     project.run(f"rm web.env; MODE=live {APPLY}", 1, "it was applied with web.env")
     project.write("web.env", "COLOR=red\n")
-    project.run(f"COMPOSE_PROJECT_NAME=loud {APPLY} --force", 1, "quiet-db.service")
+    assert "--force" not in project.run(f"COMPOSE_PROJECT_NAME=loud {APPLY} --force", 1, "quiet-db.service")
 
     services["pg"] = services.pop("db")
     project.apply("--prune", starts="pg web", before="MODE=live")
     has_password(project, "quiet-web", "s3cret-url")
     project.run("fleetctl exec quiet-web wget -qO- database:8080 && fleetctl exec quiet-pg test ! -e /data/twice")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=900)
+def test_new_passwords_restart_a_service_once(cluster: Cluster) -> None:
+    project = shop(cluster, "once")
+    services = project.file["services"]
+    services["web"] |= {"volumes": ["other:/logs"]}
+    for keys in services.values():
+        keys["environment"] |= {"A_TOKEN": "${TOKEN}", "B_TOKEN": "${TOKEN}"}
+        keys["command"] = ["sh", "-c", "echo $${A_TOKEN#*-}$${B_TOKEN#*-}$$COLOR >>/logs/starts; exec serve"]
+    project.apply(starts="web db", before="TOKEN=s3cret-1")
+    services["web"]["environment"]["COLOR"] = "red"
+    said = project.apply("--update-credentials", starts="web db", before="TOKEN=s3cret-2")
+    assert said.count("is changed") == said.count("_TOKEN is changed") == 4, said
+    services["web"]["x-fleet"]["UpdateWatchSec"] = "200ms"  # That alone would restart nothing.
+    project.apply("--update-credentials --regenerate", starts="web db", before="TOKEN=s3cret-3")
+    for name, starts in (("web", "11 22red 33red"), ("db", "11 22 33")):
+        assert project.run(f"fleetctl exec once-{name} cat /logs/starts").split() == starts.split()
+        assert re.findall(r"(?m)^\d+(?=\t)", project.run(f"fleetctl history once-{name}")) == ["1", "2", "3"]
+    services["db"]["environment"]["B_TOKEN"] = ""
+    project.run(f"TOKEN=s3cret-3 {APPLY}", 1, "it loses the secret that it has as B_TOKEN")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=900)
+def test_the_data_of_a_pruned_service_stays_guarded(cluster: Cluster) -> None:
+    project = shop(cluster, "back")
+    web, db = project.file["services"].values()
+    db["volumes"].append("/srv/back:/more")
+    project.apply(starts="web db", before="mkdir /srv/back;")
+    markers = project.containers()["db"].markers
+    project.file["services"] = {"web": web}
+    project.apply("--prune")
+    gets = "it gets the data that the destroyed back-db.service has left in"
+    for edit, why in (({"db": db | {"image": db["image"].replace(":17", ":18")}}, f"{gets} the volume systemd-back-data"),
+                      ({"pg": db | {"environment": {"PASSWORD": "s3cret-new"}}}, gets),
+                      ({"web": web | {"volumes": ["/srv/back:/srv"]}}, f"{gets} /srv/back"),
+                      ({"db": db | {"volumes": ["other:/data"]}}, "it returns without the data")):
+        project.file["services"] = {"web": web} | edit
+        project.run(APPLY, 1, why, "use --force")
+    project.file["services"] = {"web": web, "db": db}
+    project.apply("--force", starts="db")
+    assert project.containers()["db"].markers == markers
+    project.run(f"fleetctl destroy back/ && {APPLY}", 1, gets)
+    project.apply(starts="web db", before="fleetctl clean --what=state back-db &&")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=900)
+def test_a_database_is_judged_by_its_image(cluster: Cluster) -> None:
+    registry = with_addresses(cluster)
+    images = {tag: registry.push(f"postgres:{tag}", Image("db", config={"Env": [
+        "PATH=/bin", f"PG_VERSION={tag}-1.pgdg120+1", "PGDATA=/data/pg"]})) for tag in ("17.1", "17.2", "18.0", "alpine")}
+    db = service(images["17.1"], volumes=["data:/data", "/var/lib/postgresql/data"], working_dir="/data")
+    project = Project(cluster, "built", {"db": db}, volumes={"data": {}})
+    project.apply(starts="db")
+    del db["image"]
+    db["build"] = {"args": {"BASE": "${BASE}"}}
+    stages = "ARG BASE\nFROM $BASE AS base\nFROM base\n"
+    project.write("Dockerfile", stages + "COPY Dockerfile /")
+    project.apply(starts="db", before=f"BASE={images['17.2']}")
+    db["environment"] = {"COLOR": "red"}
+    project.apply("--no-build", starts="db")
+    for tag, line, why in (("18.0", "", "postgres:17 has written its data, which postgres:18"),
+                           ("17.2", "ENV PGDATA=/data/new", "no longer name /data/pg"),
+                           ("alpine", "ENV MARIADB_VERSION=1:11.4.2+maria", "which mariadb:11.4 may"),
+                           ("alpine", "LABEL org.label-schema.name=OpenSearch org.label-schema.version=2.1", "opensearch:2 may")):
+        project.write("Dockerfile", stages + line)
+        project.run(f"BASE={images[tag]} {APPLY}", 1, why)
+    del db["build"]
+    db["image"] = images["alpine"]
+    project.apply("--force", starts="db")
+    db |= {"image": images["alpine"].replace("alpine", "trixie"), "working_dir": "/tmp"}
+    project.run(APPLY, 1, "postgres:alpine has written its data", "no longer name /data ")
 
 
 def draw_edit(chance: random.Random, services: dict[str, Any], fresh: str) -> tuple[str, set[str]]:

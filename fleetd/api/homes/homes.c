@@ -50,6 +50,8 @@ static json_t *home_json(const struct scheduler *scheduler, const struct registr
     json_object_set_new(json, "destroyed", json_boolean(registry_unit(registry, home->unit) == NULL));
     http_json_set_array(json, "directories", http_json_texts(&home->directories));
     http_json_set_if_true(json, "leftByApplication", home->left_by != NULL);
+    if (registry_unit(registry, home->unit) == NULL && home->stage != HOME_EMPTY)
+        http_json_set_array(json, "leftData", http_json_texts(&home->data));
     http_json_set_text(json, "ifLost", if_lost);
     http_json_set_if_true(json, "staysInDrain", stays_in_drain(scheduler, registry, home));
     return json;
@@ -60,6 +62,7 @@ int api_homes_get(struct api_request *request, struct err *err)
     const struct registry *registry = api_registry(request);
     const char *machine_id = api_query(request, "machineID"), *name = api_query(request, "unit");
     json_t *homes = json_array(), *json = json_pack("{s:o}", "homes", homes);
+    char *data = (char *)api_query(request, "data");
     size_t left_out = 0;
 
     for (const struct registry_home *home = registry_first_home(registry); home != NULL;
@@ -67,7 +70,8 @@ int api_homes_get(struct api_request *request, struct err *err)
         const struct registry_unit *unit;
 
         if ((machine_id[0] != '\0' && !streq(home->machine_id, machine_id)) ||
-            (name[0] != '\0' && !streq(home->unit, name)))
+            (name[0] != '\0' && !streq(home->unit, name)) ||
+            (data[0] != '\0' && !state_overlaps(&home->data, &(struct strlist){.items = &data, .count = 1})))
             continue;
         unit = registry_unit(registry, home->unit);
         if (unit != NULL && registry_home_of(registry, unit) == NULL)
