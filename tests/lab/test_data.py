@@ -144,8 +144,11 @@ def test_volumes(cluster: Cluster) -> None:
     expect(apply(cluster, {"d/pg.container": db}, "--prune"), 0)
     assert inside(home, "pg.service", "ls /data") == "row"
 
+    wait_guarded(home, "pg.service", "ExecStartPre")
     home.systemctl("stop", "pg.service")
     podman(home, "volume", "rm", "rows")
+    assert home.run(["systemctl", "start", "pg.service"], check=False).returncode != 0
+    podman(home, "volume", "create", "rows-old")  # Podman takes "rows" for an abbreviation.
     assert home.run(["systemctl", "start", "pg.service"], check=False).returncode != 0
 
     home.run(["mkdir", "-p", "/srv/db"])

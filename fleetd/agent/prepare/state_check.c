@@ -96,14 +96,17 @@ void state_check_fill_report(const struct local_unit *unit, struct unit_report *
 
 /* ---- the starts that systemd makes by itself: by Restart=, a timer, a socket or a dependency ---- */
 
+/* For a missing volume, Podman describes another whose name begins alike. Then the undefined template fails.
+ */
 static void guard_volume(const struct preparation *p, const char *volume, struct written_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *command = unit_file_new();
     _cleanup_(podman_options_done) struct podman_options options = {0};
+    _cleanup_(freep) char *format = xasprintf(
+        "{{if ne .Name `%s`}}{{template `" STATE_GUARD ": no such volume %s`}}{{end}}", volume, volume);
 
     podman_options_read(&options, p->file, p->name, unit->directory);
-    podman_add_command(command, &options, "volume inspect", "{{if false}}" STATE_GUARD "{{end}}",
-                       PODMAN_ARGUMENTS("--", volume));
+    podman_add_command(command, &options, "volume inspect", format, PODMAN_ARGUMENTS("--", volume));
     written_unit_add_default(unit, "Service", "ExecStartPre", "%s", command->options[0].value);
 }
 
