@@ -182,6 +182,16 @@ static void run_before_start(struct unit_file *service, const struct unit_file *
         container_add_preliminary(service, command);
 }
 
+/* "podman run" creates such a volume by itself. */
+static bool is_plain_volume(const struct input_file *file, const struct unit_file *task)
+{
+    _cleanup_(freep) char *plain =
+        xasprintf("podman volume create --ignore --label " INPUT_CHECKSUM_LABEL "=%s %s", file->checksum,
+                  file->resource);
+
+    return str_has_suffix(unit_file_last(task, "Service", "ExecStart"), plain);
+}
+
 /* A timer or Restart= starts the service without a preparation, perhaps after "podman system prune". */
 static void add_recreations(struct unit_file *service, const struct preparation *p,
                             const struct container_state *state)
@@ -195,7 +205,10 @@ static void add_recreations(struct unit_file *service, const struct preparation 
             container_read_generated(p, state, file->service, &generated, NULL) < 0)
             continue;
         task = container_resource_service(generated, file, p->written.directory);
-        run_before_start(service, task);
+        /* Version 3.1 may have started a unit that is not restricted, and a change of its commands would
+         * restart it. */
+        if (!p->requirements->service.is_restricted || !is_plain_volume(file, task))
+            run_before_start(service, task);
     }
     if (p->requirements->service.is_restricted)
         container_add_network_command(service, "ExecStartPre", p, state);

@@ -44,6 +44,7 @@ enum prepare_result container_check_volumes(struct preparation *p, struct contai
     return PREPARE_DONE;
 }
 
+#define CHECKSUM_FORMAT "checksum {{index .Labels \"" INPUT_CHECKSUM_LABEL "\"}}"
 #define OPTIONS_FORMAT                                                 \
     "options Driver={{.Driver}} Device={{index .Options \"device\"}} " \
     "Type={{index .Options \"type\"}} Options={{index .Options \"o\"}} ."
@@ -89,11 +90,9 @@ static enum prepare_result make_resource(struct preparation *p, struct container
         return prepare_fail(p, "%s", err.text);
     service = container_resource_service(generated, file, p->written.directory);
     podman_add_command(service, &state->options, verb,
-                       "checksum {{index .Labels \"" INPUT_CHECKSUM_LABEL "\"}}",
+                       file->kind == QUADLET_VOLUME ? CHECKSUM_FORMAT "{{println}}" OPTIONS_FORMAT
+                                                    : CHECKSUM_FORMAT,
                        PODMAN_ARGUMENTS("--", file->resource));
-    if (file->kind == QUADLET_VOLUME)
-        podman_add_command(service, &state->options, verb, OPTIONS_FORMAT,
-                           PODMAN_ARGUMENTS("--", file->resource));
     result = container_run(p, state, service, doing, what);
     if (result != PREPARE_DONE)
         return result;

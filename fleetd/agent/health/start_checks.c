@@ -20,8 +20,9 @@
 #include "base/times.h"
 #include "fleetd/agent/health/probe.h"
 
-#define PAUSE_MIN_MS 50u
-#define PAUSE_MAX_MS 2000u
+#define PAUSE_MIN_MS    50u
+#define PAUSE_MAX_MS    2000u
+#define LOOKS_PER_PAUSE 10u
 /* A longer check gets a fifth of the time, because it shares the container's limits. */
 #define COSTLY_MS          500u
 #define STEADY_MS          1000
@@ -215,6 +216,17 @@ static bool listens(const struct container *c)
     return false;
 }
 
+/* A look at the sockets starts no process, so it can be more frequent than a check. */
+static bool await_listener(const struct container *c, uint64_t pause_ms)
+{
+    for (uint64_t look_ms = now_ms(), until_ms = look_ms + pause_ms; look_ms < until_ms; look_ms = now_ms()) {
+        if (listens(c))
+            return true;
+        poll(NULL, 0, (int)(pause_ms / LOOKS_PER_PAUSE + now_ms() - look_ms));
+    }
+    return false;
+}
+
 /* ---- checking ---- */
 
 static bool passes(const struct container *c)
@@ -242,19 +254,20 @@ int start_checks_follow(const char *unit, const char *kind)
     uint64_t main_pid = 0;
 
     while (is_starting(unit, &main_pid)) {
+        const uint64_t pause_ms = MIN(PAUSE_MIN_MS + (now_ms() - begin_ms) / 20, PAUSE_MAX_MS);
         uint64_t check_ms, took_ms;
 
         if (c.id == NULL && (c.id = container_id(main_pid)) != NULL && !inspect(&c))
             break;
+        if (c.id != NULL && c.may_serve && !await_listener(&c, pause_ms))
+            continue;
         check_ms = now_ms();
-        if (c.id != NULL && (!c.may_serve || listens(&c)) && passes(&c)) {
+        if (c.id != NULL && passes(&c)) {
             report_ready(&c, main_pid);
             break;
         }
         took_ms = now_ms() - check_ms;
-        poll(NULL, 0,
-             (int)(MIN(PAUSE_MIN_MS + (check_ms - begin_ms) / 20, PAUSE_MAX_MS) +
-                   (took_ms > COSTLY_MS ? 4 * took_ms : took_ms)));
+        poll(NULL, 0, (int)(pause_ms + (took_ms > COSTLY_MS ? 4 * took_ms : took_ms)));
     }
     return EXIT_SUCCESS;
 }
