@@ -301,6 +301,15 @@ static void replace(struct scheduler *scheduler, const struct registry_move *mir
         mirror_avoid_machine(scheduler, unit, mirror->to);
 }
 
+/* After a move to the mirror, the old home removes its volumes, which a preparation would create. */
+static bool is_retiring(const struct scheduler *scheduler, const struct registry_move *mirror,
+                        const struct mirror_run *run)
+{
+    const struct registry_move *move = mirror_busy_move(scheduler->registry, mirror);
+
+    return move != NULL && streq(move->from, mirror->to) && scheduler->now_ms < run->since_ms + DOUBT_MS;
+}
+
 void mirror_review_machine(struct scheduler *scheduler, const struct registry_move *mirror,
                            struct mirror_run *run, struct effects *out)
 {
@@ -313,6 +322,8 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
     if (attempt_can_ask(scheduler, mirror->to)) {
         if (scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, mirror->to)))
             return; /* Its systemd would refuse a preparation. */
+        if (is_retiring(scheduler, mirror, run))
+            return;
         prepare(scheduler, mirror, run);
         if (reboots)
             run->misfit = (struct err){0};

@@ -351,6 +351,19 @@ static void test_a_move_to_the_mirror_swaps_the_machines(void **state)
     assert_true(would_fail_over());
 }
 
+static void test_the_old_home_has_a_minute_to_become_the_mirror(void **state)
+{
+    begin(AUTOMATIC);
+    host("a")->delay_ms[MOVE_TASK_BECOME_MIRROR] = 300000;
+    user_moves(MOVE_PLAIN, "b");
+    pass(5000);
+    becomes(w, "a", DRAINING);
+    pass(30000);
+    assert_string_equal(records(), "ma");
+    pass(40000);
+    assert_int_equal(mirror()->to[0], 'c');
+}
+
 static void test_a_replaced_mirror_serves_until_the_next_one_has_a_copy(void **state)
 {
     begin(AUTOMATIC);
@@ -648,6 +661,7 @@ int main(void)
         TEST(test_the_old_home_keeps_its_data_and_gets_a_new_mirror),
         TEST(test_a_round_refuses_privileged_files_of_an_untrusted_home),
         TEST(test_a_move_to_the_mirror_swaps_the_machines),
+        TEST(test_the_old_home_has_a_minute_to_become_the_mirror),
         TEST(test_a_replaced_mirror_serves_until_the_next_one_has_a_copy),
         TEST(test_an_empty_copy_replaces_no_other),
         TEST(test_the_mirror_of_a_lost_home_outlasts_its_options),
