@@ -10,10 +10,12 @@ from pathlib import Path
 from containers import Image, give_podman, inside, podman, write_quadlet
 from fleet import Cluster, install_names
 from internet import NAME, Internet, delegation, give_tunnels
-from lab import Host, wait_until
+from lab import Host, Lab, wait_until
 from publishing import prepare
 from test_alerts import Receiver
+from test_data import wait_guarded
 from test_survive import start_program
+from test_versions import LEVEL_13, previous_build, switch
 from testing import lab_test
 
 TOPIC = "survive"
@@ -178,3 +180,48 @@ def test_a_starting_container_is_checked_often(cluster: Cluster) -> None:
     assert podman(host, "inspect", "--format={{.State.Health.FailingStreak}}", "systemd-never") in ("0", "1")
     cluster.ctl(host, "destroy", "never.service")
     wait_checks_ended(host)
+
+
+@lab_test(tier="long", topic="containers", hosts=1, deadline_s=1200)
+def test_a_stored_container_gains_start_checks_without_a_restart(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    build, cluster.build = cluster.build, previous_build(LEVEL_13)
+    cluster.start()
+    [host] = cluster.hosts
+    image = give_podman(cluster).push("plain:1", Image("plain"))
+    write_quadlet(host, "rows.volume")
+    path = write_quadlet(host, "db.container", f"Image={image}", "Volume=rows.volume:/data", "Notify=healthy",
+                         "HealthInterval=1h", "HealthCmd=echo >>/tmp/checks; test ! -e /data/slow -o `wc -l </tmp/checks` -ge 3")
+    cluster.ctl(host, "start", path, timeout=DEADLINE_S)
+    wait_guarded(host, "db.service", "ExecStartPre")
+    pid = host.main_pid("db.service")
+    switch(cluster, host, build)
+    wait_until(lambda: "fleet-health" in host.run(["systemctl", "show", "db"]).stdout, 60, "the start checks")
+    cluster.ctl(host, "start", "db", timeout=DEADLINE_S)
+    inside(host, "db.service", "touch /data/slow")
+    assert host.main_pid("db.service") == pid
+    host.run(["systemctl", "restart", "db"], timeout=DEADLINE_S)
+    assert int(inside(host, "db.service", "wc -l </tmp/checks")) >= 3
+
+
+@lab_test(tier="long", topic="containers", hosts=2, deadline_s=600)
+def test_each_task_of_a_move_asks_podman_once(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("plain:1", Image("plain"))
+    first = cluster.hosts[0]
+    write_quadlet(first, "plain.volume")
+    write_quadlet(first, "owned.volume", "User=5")
+    path = write_quadlet(first, "db.container", f"Image={image}", "Volume=rows:/data", "Volume=plain.volume:/plain",
+                         "Volume=owned.volume:/owned", "[Service]", "ExecStopPost=rm -f /var/lib/containers/storage/volumes/"
+                         "rows/_data/lock", "[X-Fleet]", "RestrictServices=yes", "UpdateWatchSec=100ms")
+    cluster.ctl(first, "apply", path, timeout=DEADLINE_S)
+    [source] = cluster.wait_active("db.service")
+    [target] = cluster.others_of(source)
+    assert re.findall(r"volume create .* (\S+)", source.read("/run/systemd/system/db.service")) == ["systemd-owned"]
+    inside(source, "db.service", "touch /data/lock /plain/row")
+    podman(target, "volume", "create", "rows-old")  # Podman takes "rows" for an abbreviation.
+    source.write("/usr/local/bin/podman", '#!/bin/sh\necho $(cat /proc/$PPID/comm) $PPID $2 >>/run/calls\n'
+                 'exec /usr/bin/podman "$@"\n', 0o755)
+    cluster.ctl(first, "move", "db", target.name, timeout=DEADLINE_S)
+    assert inside(target, "db.service", "find /data /plain -type f") == "/plain/row"
+    tasks = re.findall(r"fleet-move (\d+) inspect", source.read("/run/calls"))
+    assert len(tasks) == len(set(tasks)) >= 3, tasks

@@ -96,8 +96,7 @@ void state_check_fill_report(const struct local_unit *unit, struct unit_report *
 
 /* ---- the starts that systemd makes by itself: by Restart=, a timer, a socket or a dependency ---- */
 
-/* For a missing volume, Podman describes another whose name begins alike. Then the undefined template fails.
- */
+/* For a missing volume, Podman describes another whose name begins alike. Then the template fails. */
 static void guard_volume(const struct preparation *p, const char *volume, struct written_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *command = unit_file_new();

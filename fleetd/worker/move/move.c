@@ -213,6 +213,7 @@ static int run_command(int argc, char **argv)
                              : 0;
     char *const *const words = argv + optind;
     _cleanup_(freep) struct site *sites = xcalloc(count, sizeof *sites);
+    _cleanup_(strlist_done) struct strlist mountpoints = {0};
     uint64_t task, id, required;
     struct err err = {0};
     struct rlimit files;
@@ -235,6 +236,10 @@ static int run_command(int argc, char **argv)
     (void)signal(SIGPIPE, SIG_IGN);
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* For deep trees. */
         setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+    if (r >= 0 && !(task == MOVE_TASK_CHECK_TARGET && options.forces)) /* That task looks at no data. */
+        site_ask_mountpoints(sites, count, &mountpoints);
+    for (size_t i = 0; i < count && mountpoints.count > 0; i++)
+        sites[i].mountpoints = &mountpoints;
     if (r >= 0)
         r = needs_check(&options.needs, &err) ?: run((enum move_task)task, &options, sites, count, &err);
     if (r < 0)

@@ -22,7 +22,7 @@
 #define RSYNC_PARTIAL  23 /* RSYNC_PRUNE cannot look below a file that has become a directory. */
 #define RSYNC_VANISHED 24
 #define FLUSH_MS       100
-#define LINE_SIZE      4096u
+#define OUTPUT_MAX     4096u
 #define CHUNK_SIZE     (128u * 1024)
 
 struct child {
@@ -58,11 +58,12 @@ static int exit_status(pid_t pid)
     return pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static char *first_line(int fd)
+static char *read_lines(int fd)
 {
-    char text[LINE_SIZE] = "";
+    char text[OUTPUT_MAX];
+    const ssize_t size = pread(fd, text, sizeof text, 0);
 
-    return pread(fd, text, sizeof text - 1, 0) > 0 ? xstrndup(text, strcspn(text, "\n")) : xstrdup("");
+    return size > 0 ? xstrndup(text, (size_t)size - (text[size - 1] == '\n')) : xstrdup("");
 }
 
 static int capture(struct child *child, char **ret, struct err *err)
@@ -76,13 +77,14 @@ static int capture(struct child *child, char **ret, struct err *err)
     child->fds[STDOUT_FILENO] = output;
     child->fds[STDERR_FILENO] = errors;
     status = output >= 0 && errors >= 0 ? exit_status(spawn(child)) : -1;
-    why = first_line(errors);
+    why = read_lines(errors);
+    why[strcspn(why, "\n")] = '\0';
     if (status == EXIT_NOT_FOUND)
         return err_set(err, -ENOPKG, "%s is not installed (%s): install that package there", name, why);
     if (status != 0)
         return err_set(err, status == 1 ? -ENOENT : -EIO, "%s has failed: %s", name, why);
     if (ret != NULL)
-        *ret = first_line(output);
+        *ret = read_lines(output);
     return 0;
 }
 

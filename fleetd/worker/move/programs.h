@@ -11,7 +11,8 @@
 #define ARGUMENTS(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define PODMAN(...)    ARGUMENTS("podman", __VA_ARGS__)
 
-/* *ret is the first line of its output; 'ret' may be NULL. -ENOENT: its exit status is 1. */
+/* *ret is up to 4 KiB of its output, without the last newline; 'ret' may be NULL. -ENOENT: its exit status
+ * is 1. */
 int program_run(const char *const *arguments, char **ret, struct err *err);
 
 /* The sender chooses the mode. It has no other influence on the receiver's options. */

@@ -91,26 +91,53 @@ bool site_is_volume(const struct site *site)
     return volume_of(site) != NULL;
 }
 
+void site_ask_mountpoints(const struct site *sites, size_t count, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    _cleanup_(freep) char *output = NULL;
+    size_t first_name;
+
+    strlist_add_split(&argv, "podman,volume,inspect," MOUNTPOINT_FORMAT ",--", ',');
+    first_name = argv.count;
+    for (size_t i = 0; i < count; i++)
+        if (site_is_volume(&sites[i]))
+            strlist_add(&argv, volume_of(&sites[i]));
+    strlist_take(&argv, NULL);
+    if (argv.items[first_name] != NULL && program_run((const char *const *)argv.items, &output, NULL) == 0)
+        strlist_add_split(ret, output, '\n');
+}
+
+/* The volume may be gone by now. For a missing one, Podman describes another whose name begins alike. The
+ * caller owns the path. */
+static char *find_mountpoint(const struct site *site)
+{
+    _cleanup_(strlist_done) struct strlist own = {0};
+    _cleanup_(freep) char *end = xasprintf("/%s", site->data);
+    const struct strlist *paths = site->mountpoints ?: &own;
+
+    if (site->mountpoints == NULL)
+        site_ask_mountpoints(site, 1, &own);
+    for (size_t i = 0; i < paths->count; i++)
+        if (str_has_suffix(paths->items[i], end) && access(paths->items[i], F_OK) == 0)
+            return xstrdup(paths->items[i]);
+    return NULL;
+}
+
 /* The work directory is outside the volume, so it outlasts "podman volume rm". */
 static int locate_volume(struct site *site, bool creates, struct err *err)
 {
     const char *volume = volume_of(site);
-    _cleanup_(freep) char *path = NULL;
-    int r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
+    _cleanup_(freep) char *path = find_mountpoint(site);
+    int r = path != NULL ? 0 : program_run(PODMAN("volume", "exists", "--", volume), NULL, err);
 
-    site->has_volume = false;
-    if (r < 0 && program_run(PODMAN("volume", "exists", "--", volume), NULL, NULL) != -ENOENT) {
-        /* A mirror's round may just have created the volume. */
-        r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
-        if (r < 0)
-            return -EIO;
-    }
+    if (r == -ENOENT && creates)
+        r = program_run(PODMAN("volume", "create", "--ignore", "--", volume), NULL, err) < 0 ? -EIO : 0;
     site->has_volume = r == 0;
-    if (r < 0 && creates)
-        return program_run(PODMAN("volume", "create", "--", volume), NULL, err) < 0
-                   ? -EIO
-                   : locate_volume(site, false, err);
-    if (r < 0 && program_run(PODMAN("info", "--format={{.Store.VolumePath}}"), &path, err) < 0)
+    if (r == -ENOENT)
+        r = program_run(PODMAN("info", "--format={{.Store.VolumePath}}"), &path, err);
+    else if (r == 0 && path == NULL)
+        r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
+    if (r < 0)
         return -EIO;
     if (site->has_volume && !str_has_suffix(path, site->data))
         return err_set(err, -ENOTSUP, "it has a driver or a device: bring its data along, and use --copied");

@@ -38,6 +38,8 @@ struct site {
     bool is_vouched;               /* The home knows that only its units have removed files (condition.h). */
     bool is_complete;              /* The receiver has all of it. */
 
+    const struct strlist *mountpoints; /* From site_ask_mountpoints(); NULL: each search asks Podman. */
+
     bool is_private;   /* It is the directory of DynamicUser=. */
     bool has_volume;   /* Podman knows the volume. */
     int parent;        /* -1: it does not exist. */
@@ -48,6 +50,9 @@ void site_done(struct site *site);
 bool site_is_volume(const struct site *site);
 /* Puts the name of the site, which may be NULL, before the text of an error. Returns 'code'. */
 int site_blame(const struct site *site, int code, struct err *err);
+
+/* Asks Podman in one call where the volumes among these sites are. Appends nothing if one is missing. */
+void site_ask_mountpoints(const struct site *sites, size_t count, struct strlist *ret);
 
 /* Locate the site, and return a descriptor: of its data, or of its work directory, which is created. The
  * first returns -ENOENT only if the data may be absent. */

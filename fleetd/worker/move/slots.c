@@ -351,7 +351,8 @@ int slots_take(struct site *sites, size_t count, struct err *err)
     const bool is_mirror = record_read(sites[0].mirror_id, &record);
 
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(site_done) struct site site = {sites[i].name, sites[i].mirror_id, .parent = -1};
+        _cleanup_(site_done) struct site site = {sites[i].name, sites[i].mirror_id,
+                                                 .mountpoints = sites[i].mountpoints, .parent = -1};
         const uint64_t id = sites[i].move_id;
         int r = site_find(&site, err);
 

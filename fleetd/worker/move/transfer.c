@@ -237,6 +237,12 @@ static bool prefers_checksums(const struct sender *s, const struct scan *scan)
            MAX(scan->changed_bytes, scan->disk_bytes) / LISTED_BYTES < scan->changed_count;
 }
 
+/* Makes the copy equal, if it has all changed files. */
+static int complete_tree(struct sender *s, struct err *err)
+{
+    return order(s, ORDER_RSYNC, s->is_lean ? RSYNC_TREE_LEAN : RSYNC_TREE, err);
+}
+
 /* 'is_final': the copy must be equal afterwards. It may release the scan's paths. */
 static int send_tree(struct sender *s, struct scan *scan, bool is_final, struct err *err)
 {
@@ -249,7 +255,7 @@ static int send_tree(struct sender *s, struct scan *scan, bool is_final, struct 
     }
     if (r >= 0)
         r = send_changes(s, scan, err);
-    return r < 0 || !is_final ? r : order(s, ORDER_RSYNC, s->is_lean ? RSYNC_TREE_LEAN : RSYNC_TREE, err);
+    return r < 0 || !is_final ? r : complete_tree(s, err);
 }
 
 static int send_pass(struct sender *s, struct err *err)
@@ -284,7 +290,7 @@ static int send_last_pass(struct sender *s, struct err *err)
     int r = find_changes(s, &before, err);
 
     if (r >= 0)
-        r = send_tree(s, &before, true, err);
+        r = before.changed.size > 0 ? send_tree(s, &before, true, err) : complete_tree(s, err);
     if (r >= 0) /* A writer that has ended by now shows in the next scan. */
         r = site_check_writers(s->site, s->data, false, 0, err);
     if (r >= 0)
