@@ -307,7 +307,7 @@ static bool is_retiring(const struct scheduler *scheduler, const struct registry
 {
     const struct registry_move *move = mirror_busy_move(scheduler->registry, mirror);
 
-    return move != NULL && streq(move->from, mirror->to) && scheduler->now_ms < run->since_ms + DOUBT_MS;
+    return move != NULL && streq(move->from, mirror->to) && scheduler->now_ms < run->sessions_ms + DOUBT_MS;
 }
 
 void mirror_review_machine(struct scheduler *scheduler, const struct registry_move *mirror,
