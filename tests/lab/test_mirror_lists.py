@@ -29,7 +29,7 @@ SEED = os.environ.get("SEED", "1")
 SLOTS = "/var/lib/containers/.fleet-move-*/[01]"
 NOTE_OFFSETS = {"verify_ms": 152, "listed_max": 160, "listed_count": 168, "compare_ms": 184}  # In struct slots_note.
 COMPARISON_S = 7200
-LISTING = r"""cd $0; find . -printf '%p %y %U:%G %m %T@ %l\n' -type f -exec cksum {} + | sort
+LISTING = r"""cd $0; find . -printf '%p %y %U:%G %m %T@ %l\n' -type f -exec cksum {} + | cat -v | sort
 getfattr -Rhd . | paste - - -"""
 
 # Most changes hit a file that has long been unchanged, so only a hint can bring it into the pause.
@@ -130,8 +130,7 @@ def run_round(home: Host, script: str = "") -> None:
 
 
 def was_listed(mirror: Host) -> bool:
-    [note] = mirror.root.glob("run/fleet/moves/*.note")
-    return note.read_bytes()[NOTE_OFFSETS["listed_count"]] != 0
+    return any(note.read_bytes()[NOTE_OFFSETS["listed_count"]] for note in mirror.root.glob("run/fleet/moves/*.note"))
 
 
 def change_note(mirror: Host, **fields: int) -> None:
@@ -162,7 +161,7 @@ def differences(home: Host, mirror: Host) -> set[str]:
     return set(sh(home, LISTING, DATA).splitlines()) ^ set(sh(mirror, LISTING, complete_slot(mirror, "containers/")).splitlines())
 
 
-def check_copies(cluster: Cluster) -> None:
+def check_copies(cluster: Cluster, overflows: bool = True) -> None:
     def checked_round(script: str = "") -> bool:
         """Returns whether it was a listed one."""
         run_round(home, script)
@@ -190,7 +189,7 @@ def check_copies(cluster: Cluster) -> None:
                    *ODD_CHANGES):
         assert checked_round(script), script
     for count in range(12):
-        assert checked_round(RESUME + ("; touch /run/overflow" if count % 5 == 4 else ""))
+        assert checked_round(RESUME + ("; touch /run/overflow" if overflows and count % 5 == 4 else ""))
     assert checked_round("echo 1 >c/b/file; sleep 3")
     assert not checked_round("rm -r ../.fleet-move-*/shadow/c/b; touch e")
     wait_until(lambda: checked_round("touch e"), 120, "a listed round")
@@ -230,7 +229,7 @@ def check_copies(cluster: Cluster) -> None:
 def check_copies_from(cluster: Cluster, kind: str) -> None:
     mount_disk(cluster.hosts[1], kind, 1024)
     sh(cluster.hosts[1], "mount --bind /var/lib/$0 /var/lib/containers", kind)
-    check_copies(cluster)
+    check_copies(cluster, overflows=False)  # The queue is the same for all file systems.
 
 
 @lab_test(tier="long", hosts=2, deadline_s=900)
@@ -278,6 +277,8 @@ def test_a_failover_passes_over_a_damaged_slot(cluster: Cluster) -> None:
     sound_s = time.clock_gettime(time.CLOCK_BOOTTIME)
     run_round(home, "sleep 5")
     assert count_spoiled(mirror, complete_slot(mirror, "containers/")) == 90
+    number = copies(mirror)[0].rpartition("-")[2]
+    assert task(cluster, mirror, LOOK, 1, number, NAME)["damaged"], "the look of move --kept has exchanged the slots"
     home.power_cut()
     wait_until(lambda: int.from_bytes(moment(mirror), sys.byteorder), 60, "the moment of the previous copy",
                accept=lambda moment_ms: 0 < moment_ms < sound_s * 1000)
@@ -308,7 +309,16 @@ def test_comparisons_and_a_switchover_repair_both_slots(cluster: Cluster) -> Non
     begin_comparison(mirror, COMPARISON_S)
     assert spoiled_after_two_rounds() == 0
 
+    # No round overwrites the only good copy before it has repaired the other one.
+    damaged = complete_slot(mirror, "containers/")
+    spoil(mirror, damaged)
+    change_note(mirror, verify_ms=0)
     run_round(home)
+    assert complete_slot(mirror, "containers/") != damaged and home.read("/run/error") != ""
+    for _ in range(3):
+        run_round(home)
+    assert count_spoiled(mirror, SLOTS) == 0
+
     put_off_search(mirror)
     spoil(mirror, SLOTS)
     assert spoiled_after_two_rounds() == 180

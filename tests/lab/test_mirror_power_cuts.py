@@ -14,6 +14,7 @@ from fleet import PORT, Cluster, helpers_directory
 from lab import VM, Host, wait_until
 from packages import like_a_server
 from systems import root_of
+from test_mirror_lists import was_listed
 from test_moves import get, sh
 from testing import lab_test
 from vm_fleet import add_vms
@@ -93,6 +94,9 @@ class Pair:
         self.data.ctl("cordon", self.mirror.name)
         wait_until(lambda: self.data.ctl("apply", "--no-block", "/root/data") or True, DEADLINE_S, "three voters")
         self.data.check(self.home)
+        if not self.is_virtual:  # The rounds then use hints and lists. Only the volumes are on no overlay.
+            sh(self.home, "for data in /var/lib/containers/storage/volumes/[ps]*-container/_data; do "
+                          "mkdir $data/many && cd $data/many && touch $(seq 2000) || exit; done")
         self.start_load(self.home)
         self.data.ctl("uncordon", self.mirror.name)
 
@@ -128,6 +132,7 @@ class Pair:
         host.run(["sh", "-c", "until test -e $0; do sleep 1; done", path], timeout=DEADLINE_S)
 
     def cut_in(self, step: str, victim: Host) -> None:
+        wait_until(lambda: self.is_virtual or was_listed(self.mirror), DEADLINE_S, "a listed round")
         watched = self.home if step in ("scan", "pause") else self.mirror
         watched.run(["bash", "-c", SLICE + STEPS[step]], timeout=DEADLINE_S)
         victim.power_cut()

@@ -246,6 +246,8 @@ static void examine(struct attempt_step s, struct mirror_run *run)
     if (attempt_on_source(s, MOVE_TASK_EXAMINE)) {
         if (run->condition != DATA_SOUND) /* After a repair, the next round is due at once. */
             run->retry_ms = run->round_ms = 0;
+        else if (condition != DATA_SOUND) /* A failover may follow, so a look must search for damage. */
+            run->copy.is_current = false;
         run->condition = condition < DATA_CONDITION_COUNT ? (enum data_condition)condition : DATA_UNUSABLE;
         run->knows_condition = true;
     } else if (s.attempt->failed_ms == 0) {

@@ -334,10 +334,15 @@ static uint64_t due_slices(const struct slots_note *note, uint64_t moment_ms)
 static int prepare_offer(struct slots *slots, const struct site *sites, size_t count, struct err *err)
 {
     const struct slots_note *note = &slots->note;
-    const bool verifies = now_ms() >= note->verify_ms || note->listed_count >= note->listed_max;
+    const unsigned spare = slots->spare;
+    const bool verifies =
+        slots->is_last || now_ms() >= note->verify_ms || note->listed_count >= note->listed_max;
 
-    if (verifies && slots_verify(slots, sites, count, true, err) < 0)
+    if (verifies && slots_verify(slots, sites, count, !slots->is_last, err) < 0)
         return -EIO;
+    if (slots->spare != spare) /* After a failed round, the leader asks for the copy's age. */
+        return err_set(err, -ESTALE,
+                       "its newest copy was changed there, so the previous one counts until the next round");
     return (int)slots->spare | OFFER_GENERATIONS | (verifies ? OFFER_VERIFY : 0) |
            (!slots->has_copy && slots->wall_ms == 0 ? OFFER_FIRST : 0);
 }
@@ -413,8 +418,7 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, 
     int r = slots_open(&slots, sites, count, err);
     const uint64_t end_slice = is_last ? 0 : due_slices(&slots.note, moment_ms);
 
-    if (is_last)
-        slots.note.verify_ms = 0;
+    slots.is_last = is_last;
     r = r ?: negotiate(&slots, sites, count, end_slice, &greeting, &verdict, err);
     if (r >= 0 && verdict.kind == ROUND_UNCHANGED && slots.note.digest == 0)
         return err_set(err, -EPROTO, "the other machine has sent an invalid order");
@@ -441,13 +445,13 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, 
     return slots_commit(&slots, sites, count, err);
 }
 
-int round_describe_copy(struct site *sites, size_t count, struct err *err)
+int round_describe_copy(struct site *sites, size_t count, bool may_swap, struct err *err)
 {
     struct slots slots;
 
     for (size_t i = 0; i < count; i++) /* A revert asks for the copy of another move. */
         sites[i].move_id = sites[i].mirror_id;
-    if (slots_open(&slots, sites, count, err) < 0 || slots_verify(&slots, sites, count, true, err) < 0)
+    if (slots_open(&slots, sites, count, err) < 0 || slots_verify(&slots, sites, count, may_swap, err) < 0)
         return -EIO;
     transfer_publish(&(struct transfer_progress){
         .generation = slots.generation,

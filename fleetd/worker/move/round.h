@@ -20,5 +20,6 @@ int round_send(struct site *sites, size_t count, struct err *err);
 /* 'is_last': the copy is about to be installed, so both hosts search for damage. */
 int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err);
 
-/* Writes what is known of the complete copy to standard output, as a struct transfer_progress. */
-int round_describe_copy(struct site *sites, size_t count, struct err *err);
+/* Writes what is known of the complete copy to standard output, as a struct transfer_progress. 'may_swap' is
+ * as in slots_verify(). */
+int round_describe_copy(struct site *sites, size_t count, bool may_swap, struct err *err);

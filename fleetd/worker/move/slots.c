@@ -238,6 +238,7 @@ static int swap_slots(struct slots *slots, const struct site *sites, size_t coun
 int slots_verify(struct slots *slots, const struct site *sites, size_t count, bool may_swap, struct err *err)
 {
     const clock_t begin = clock();
+    bool has_changed = false;
     uint64_t spent_us;
 
     for (unsigned slot = 0; slot < ARRAY_SIZE(slots->digests); slot++) {
@@ -248,6 +249,7 @@ int slots_verify(struct slots *slots, const struct site *sites, size_t count, bo
             slots->note.spare_moment_ms = 0;
         if (recorded == 0 || recorded == slots->digests[slot])
             continue;
+        has_changed = true;
         slots->note.digest = 0;
         slots->note.sender[0] = '\0';
         slots->is_damaged = slots->is_damaged || (slots->has_copy && slot != slots->spare);
@@ -257,7 +259,7 @@ int slots_verify(struct slots *slots, const struct site *sites, size_t count, bo
     slots->note.listed_max = MIN(spent_us / 1000 / VERIFY_MS_PER_ROUND + 1, LISTED_ROUNDS_MAX);
     slots->note.verify_ms = now_ms() + spent_us * VERIFY_SHARE / 1000;
     if (!slots->is_damaged)
-        return 0;
+        return has_changed ? slots_write_note(slots, err) : 0;
     if (may_swap && slots->note.spare_moment_ms != 0)
         return swap_slots(slots, sites, count, err);
     syslog(LOG_WARNING,

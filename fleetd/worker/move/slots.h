@@ -40,6 +40,7 @@ struct slots {
     uint64_t digests[2]; /* Of the entries in each slot; 0: unknown. */
     bool is_damaged;     /* slots_verify() has found the complete slot changed. */
     bool is_listed; /* This round changes only listed paths, and keeps the spare slot's digest up to date. */
+    bool is_last;   /* As in round_receive(). */
     struct slots_note note;
 };
 

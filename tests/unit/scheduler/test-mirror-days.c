@@ -361,6 +361,18 @@ static void test_a_unit_that_cannot_run_on_bad_data_fails_over(void **state)
     }
 }
 
+static void test_bad_data_does_not_fail_over_to_a_damaged_copy(void **state)
+{
+    begin(DATA("db") "MirrorIntervalSec=1min\n" FAILS_OVER);
+    copy_on("b", mirror()->id)->moment_ms = 0;
+    host("a")->condition = DATA_MISSING;
+    host("a")->cannot_start = true;
+    reports(w, "a", DB, "failed");
+    pass(30000);
+    assert_int_equal(home(), 'a');
+    assert_piece(failover_judge(w->scheduler, mirror(), false).why.text, "the age of the copy");
+}
+
 static void test_the_loss_does_not_grow_while_nothing_runs(void **state)
 {
     begin(MANUAL);
@@ -596,6 +608,7 @@ int main(void)
         TEST(test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed),
         TEST(test_an_earlier_shutdown_delays_no_failover),
         TEST(test_a_unit_that_cannot_run_on_bad_data_fails_over),
+        TEST(test_bad_data_does_not_fail_over_to_a_damaged_copy),
         TEST(test_the_loss_does_not_grow_while_nothing_runs),
         TEST(test_older_data_runs_and_the_newer_copy_can_be_taken),
         TEST(test_the_advice_names_the_first_of_two_newer_copies),
