@@ -70,6 +70,7 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     site.ctl("apply", "/root/sites")
     first.run(["sed", "-i", "1a Environment=RELEASE=2", "/root/sites/spread@.service"])
     site.ctl("apply", "/root/sites")
+    site.ctl("restart", "spread@")  # Revision 3 is no release.
     proxies = lives(cluster.hosts, "publish-proxy.service")
 
     site.ctl("stop", "stopped")
@@ -90,7 +91,7 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     said = site.ctl("journal", "publish-proxy", "--lines=1000")
     assert "500 once.8080 GET once.test/ " in said and "200 slow.8080 GET slow.test/x from" in said, said
     assert "missing.test" not in said and "secret" not in said, said
-    assert "http://spread.test" in (said := site.ctl("status")) and "warnings): requests to " in said, said
+    assert "http://spread.test" in (said := site.ctl("status")) and "Warning: requests to " in said, said
     problem = reported(site)["spread@"]
     assert "responding with 500" in site.ctl(*problem["advice"].split()[1:])
     site.ctl(*problem["reason"].split("if the new revision 2 is the cause, run: fleetctl ")[1].split(), "--no-block")

@@ -54,13 +54,17 @@ static char *advice_of_proxy(const struct registry_unit *author)
 static char *reason_of_site(const struct scheduler *scheduler, const struct registry_notice *notice)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, notice->unit);
-    const struct registry_revision *newest = registry_newest_revision(unit);
+    const struct registry_revision *release = registry_newest_revision(unit);
     _cleanup_(freep) char *rollback = problem_advice("fleetctl rollback %s", unit->name);
 
-    if (registry_rollback_target(unit, 0) == NULL || newest->back ||
-        newest->wall_ms + RECENT_RELEASE_MS < scheduler_wall_ms(scheduler))
+    if (registry_rollback_target(unit, 0) == NULL)
         return xstrdup(notice->text);
-    return xasprintf("%s; if the new revision %u is the cause, run: %s", notice->text, newest->number,
+    /* A restart or a new credential is a revision too, but a rollback does not undo it. */
+    while (release > unit->revisions && release[-1].content == release->content)
+        release--;
+    if (release->back || release->wall_ms + RECENT_RELEASE_MS < scheduler_wall_ms(scheduler))
+        return xstrdup(notice->text);
+    return xasprintf("%s; if the new revision %u is the cause, run: %s", notice->text, release->number,
                      rollback);
 }
 
