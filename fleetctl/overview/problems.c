@@ -77,7 +77,7 @@ void overview_print_state(const struct overview *o)
     if (!overview_is_running(o))
         print_line("      State: %s (%s)", ctl_api_text(o->problems, "state"), summary);
     else if (warnings > 0)
-        print_line("      State: running (%zu warning%s): %s", warnings, warnings == 1 ? "" : "s", summary);
+        print_line("      State: running (%zu warning%s)", warnings, warnings == 1 ? "" : "s");
     else
         print_line("      State: running");
 }

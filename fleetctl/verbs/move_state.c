@@ -360,22 +360,12 @@ const char *move_state_keeper(const json_t *move)
     return ctl_api_text(move, is_in(move, "kept") ? "to" : "from");
 }
 
-/* A legend that is not for a terminal lacks the host name. The caller owns the text. */
-static char *legend_with_hostname(struct ctl *ctl, const char *machine_id)
-{
-    _cleanup_(freep) char *legend = listing_legend(ctl, machine_id);
-    const char *hostname = listing_hostname(ctl, machine_id);
-
-    return hostname[0] == '\0' || streq(legend, hostname) ? TAKE_PTR(legend)
-                                                          : xasprintf("%s (%s)", legend, hostname);
-}
-
 int move_state_clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force)
 {
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:I, s:b}", "unit", unit, "id",
                                                      ctl_api_number(move, "id"), "force", force),
                                    *reply = NULL;
-    _cleanup_(freep) char *from = legend_with_hostname(ctl, move_state_keeper(move)),
+    _cleanup_(freep) char *from = listing_legend(ctl, move_state_keeper(move)),
                           *data = move_directories_text(move);
     struct err err = {0};
     const int r = ctl_api_call(ctl->api, "POST", "clean-moved", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
@@ -447,7 +437,7 @@ int move_state_delete(struct ctl *ctl, const char *unit, json_t *further)
 
     if (r < 0)
         return move_fail(ctl, &err, r, "cleaning", unit);
-    legend = legend_with_hostname(ctl, ctl_api_text(reply, "machineID"));
+    legend = listing_legend(ctl, ctl_api_text(reply, "machineID"));
     paths = move_directories_text(reply);
     if (paths[0] != '\0')
         print_line("Unit %s cleaned on %s: deleted %s", unit, legend, paths);

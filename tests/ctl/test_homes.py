@@ -40,4 +40,4 @@ def test_clean_says_what_it_has_deleted(b: Bench) -> None:
     b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db", "db-log"],
                                       "displaced": 2, "displacedOn": ["a", "b"]})
     b.expect(["clean", "--what=state", "web", "db"], 1,
-             [" (node1): deleted /var/lib/db, /var/lib/db-log", "cleaned on a, b: deleted 2 earlier"], ["web.service is started"])
+             [": deleted /var/lib/db, /var/lib/db-log", "cleaned on a, b: deleted 2 earlier"], ["web.service is started"])

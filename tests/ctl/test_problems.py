@@ -106,7 +106,7 @@ def test_a_stopped_unit_has_failed_only_with_a_problem(b: Bench) -> None:
 def test_only_the_leader_decides_whether_the_cluster_is_running(b: Bench) -> None:
     four_replicas(b)
     b.fake.on("GET", "/problems", json=problems(DISK))
-    b.expect(["status"], 0, ["● cluster\n      State: running (1 warning): node1 is low on disk space\n"], "")
+    b.expect(["status"], 0, ["● cluster\n      State: running (1 warning)\n"], "")
     b.expect(["is-system-running"], 0, "running\n", "")
 
 
