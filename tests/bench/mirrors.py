@@ -316,7 +316,8 @@ def uploads(cluster: Cluster, size_mb: int) -> bool:
 def million(cluster: Cluster, size_mb: int) -> bool:
     """The last round is the longest listed one: it has two intervals of the daily comparison, and the search for damage."""
     home, mirror, _, first = beside_uploads(cluster, 1_000_000)
-    rounds = [shown("a usual round", one_round(cluster, home, mirror))]
+    # The kernel may have evicted the data's inodes during the long rounds.
+    rounds = [shown(what, one_round(cluster, home, mirror)) for what in ("the first listed round", "a usual round")]
     begin_comparison(mirror, 60)
     change_note(mirror, verify_ms=0)
     rounds.append(shown("a round with all checks", one_round(cluster, home, mirror)))
