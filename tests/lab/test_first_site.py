@@ -75,8 +75,9 @@ def restore_a_dropped_table(lab: Lab) -> None:
     before = laptop(lab, "date -u -d 1sec '+%F %T UTC'").strip()
     laptop(lab, f"{sql} 'DROP TABLE orders; CREATE TABLE newer AS SELECT 7'")
     lab.node4.write(f"{HOME}/old.yaml", example("emergency.md", "name: old"))
+    laptop(lab, example("emergency.md", "--from=", {"2027-01-31 12:00 UTC": before}))
     # The site's health check creates the table again.
-    laptop(lab, example("emergency.md", "--from=", {"2027-01-31 12:00 UTC": before, " -1 ": " -1 --clean "}))
+    laptop(lab, example("emergency.md", "<orders.dump", {" -1 ": " -1 --clean "}) + example("emergency.md", "--purge"))
     assert laptop(lab, f"{sql} 'SELECT * FROM newer, orders'").split() == ["7"]
 
 
