@@ -83,7 +83,7 @@ def unsaved_paths: .members[] | select(.paths != []) | "Left out: \(.paths | joi
 
 def foreign_logins($groups):
     select(.sourceApplication != "" and any(.sourceApplication != $groups[].members[].application; .))
-    | "Users and passwords in these files, as those of a database server, become those of \(.options.from). Credentials do not change.";
+    | "Users and passwords in these files, as those of a database server, become those of \(.options.from). The passwords that fleet gives to the units stay, so they may no longer match.";
 
 def concerned($in; $groups; $databases):
     [$groups[].members[]] as $members
