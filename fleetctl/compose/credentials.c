@@ -100,6 +100,10 @@ void compose_credentials_find(struct compose *c)
                    has_default = unset != NULL && read_value(c, credential) != NULL &&
                                  may_take_default(p, stored, unset);
 
+        JSON_FOREACH (unit, json_object_get(ctl_api_find(stored, "name", name), "outdated"))
+            print_warning("the credential %s has changed since its service started: unless this release "
+                          "restarts that, run fleetctl restart %s",
+                          name, json_string_value(unit) ?: "");
         if (c->result < 0 || is_set(stored, credential))
             continue;
         name_set_add(&c->missing, name);

@@ -22,7 +22,10 @@ static const char *place_of(struct project *p, const struct quadlet_mount *mount
     _cleanup_(freep) char *data =
         mount->volume != NULL ? xasprintf(QUADLET_VOLUME_PREFIX "%s", mount->volume) : state_data_at(path);
 
-    return data != NULL ? project_keep(p, state_describe_data(data)) : path;
+    if (!str_has_prefix(data ?: "", QUADLET_VOLUME_PREFIX))
+        return path;
+    return project_text(p, "%s%s", project_keep(p, state_describe_data(data)),
+                        project_strip(p, "/_data", strstr(path, "/_data/") ?: "", ""));
 }
 
 static bool is_within(const char *path, const char *directory)
@@ -62,19 +65,42 @@ static void list_targets(struct project *p, const struct compose_unit *unit, con
             strlist_add(ret, plain_path(p, quadlet->mounts[i].target));
 }
 
-/* Adds the paths in the unit's variables, command and working directory. 'ret_data' gets those behind a name
- * such as PGDATA. */
-static void list_paths(struct project *p, const struct compose_unit *unit, bool with_image,
+/* Adds the built image's data directories that 'variables' does not override. Only fleet's builds have such a
+ * record, so unless both revisions are built, only those inside a mount count. */
+static void add_image_variables(struct project *p, const struct compose_unit *unit, bool are_built,
+                                struct strlist *variables)
+{
+    const struct quadlet *quadlet = unit->rules->quadlet;
+
+    UNIT_OPTION_FOREACH (option, unit->file, XFLEET_SECTION, RECORD_DATA_PATH) {
+        const size_t size = strcspn(option->value, "/");
+        const char *path = plain_path(p, option->value + size);
+        bool counts = are_built && !is_below(path, "/usr/share");
+
+        for (size_t i = 0; i < quadlet->mount_count; i++)
+            counts |= is_below(path, plain_path(p, quadlet->mounts[i].target));
+        for (size_t i = 0; i < variables->count; i++)
+            counts &=
+                strncmp(variables->items[i] + (variables->items[i][0] == '"'), option->value, size) != 0;
+        if (counts)
+            strlist_add(variables, option->value);
+    }
+}
+
+/* Adds the paths in the variables and command of 'unit', which is 'old' or its successor. 'ret_data' gets
+ * those behind a name such as PGDATA. */
+static void list_paths(struct project *p, const struct compose_unit *old, const struct compose_unit *unit,
                        struct strlist *ret, struct strlist *ret_data)
 {
     _cleanup_(strlist_done) struct strlist texts = {0};
 
     quadlet_list(unit->file, "Container", "Environment", &texts);
+    if (record_has(old->file, RECORD_CHECKSUM, NULL))
+        add_image_variables(
+            p, unit, !quadlet_pulls(old->rules->quadlet) && !quadlet_pulls(old->successor->rules->quadlet),
+            &texts);
     quadlet_list(unit->file, "Container", "Entrypoint", &texts);
     quadlet_list(unit->file, "Container", "Exec", &texts);
-    quadlet_list(unit->file, "Container", "WorkingDir", &texts);
-    if (with_image)
-        quadlet_list(unit->file, XFLEET_SECTION, RECORD_DATA_PATH, &texts);
     for (size_t i = 0; i < texts.count; i++)
         for (char *rest = texts.items[i], *word, *name = NULL; (word = strsep(&rest, " =,\\\"'")) != NULL;) {
             if (str_has_prefix(word, "sqlite:///") || str_has_prefix(word, "file:/"))
@@ -102,14 +128,13 @@ static const char *find_detour(struct project *p, const struct compose_unit *old
 {
     _cleanup_(strlist_done) struct strlist old_targets = {0}, targets = {0}, old_paths = {0}, paths = {0},
                                            old_data = {0}, data = {0};
-    /* The variables of an image are known only if fleet has built it. */
-    const bool are_built = record_has(old->file, RECORD_CHECKSUM, NULL) &&
-                           !quadlet_pulls(old->rules->quadlet) &&
-                           !quadlet_pulls(old->successor->rules->quadlet);
-    const char *path;
+    const char *path = unit_file_last(old->file, "Container", "WorkingDir");
 
-    list_paths(p, old, are_built, &old_paths, &old_data);
-    list_paths(p, old->successor, are_built, &paths, &data);
+    if (is_within(path, target) &&
+        !streq(path, unit_file_last(old->successor->file, "Container", "WorkingDir")))
+        return project_text(p, "it leaves its working directory %s in", path);
+    list_paths(p, old, old, &old_paths, &old_data);
+    list_paths(p, old, old->successor, &paths, &data);
     list_targets(p, old, &old_data, &old_targets);
     list_targets(p, old->successor, &old_data, &targets);
     if ((path = find_lacking(&targets, &old_targets, target)) != NULL)
@@ -178,16 +203,16 @@ static void check_writer(struct compose *c, const struct compose_unit *new, cons
 
 /* ---- the data of destroyed units ---- */
 
-static bool has_stored_writer(const struct compose *c, const char *data)
+static bool has_writer(const struct name_map *units, const char *data)
 {
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
-        if (old->is_own && state_is_within_any(data, &old->rules->state.written))
+    NAME_MAP_FOREACH (struct compose_unit, unit, units)
+        if ((unit->is_own || unit->draft != NULL) && state_is_within_any(data, &unit->rules->state.written))
             return true;
     return false;
 }
 
-/* Describes data that a destroyed unit has left, and that no service has taken over; NULL: there is none.
- * 'key' is a parameter of GET /homes. */
+/* Describes data that a destroyed unit has left; NULL: there is none. 'key' is "data" for that with this
+ * name, or "unit" for any of this unit that no service writes. */
 static const char *find_left(struct compose *c, const char *key, const char *value)
 {
     struct project *p = &c->project;
@@ -198,7 +223,7 @@ static const char *find_left(struct compose *c, const char *key, const char *val
         JSON_FOREACH (item, json_object_get(home, "leftData")) {
             const char *data = streq(key, "data") ? value : json_string_value(item) ?: "";
 
-            if (!has_stored_writer(c, data))
+            if (streq(key, "data") || !(has_writer(&c->before, data) || has_writer(&c->after, data)))
                 return project_text(p, "the data that the destroyed %s has left in %s on %s",
                                     ctl_api_text(home, "unit"), project_keep(p, state_describe_data(data)),
                                     ctl_api_text(home, "hostname"));
@@ -212,20 +237,18 @@ static void check_return(struct compose *c, const struct compose_unit *new)
     struct project *p = &c->project;
     const struct strlist *written = &new->rules->state.written;
     const char *left;
-    bool gets_data = false;
 
     for (size_t i = 0; i < written->count; i++) {
-        if (has_stored_writer(c, written->items[i]) ||
+        if (has_writer(&c->before, written->items[i]) ||
             (left = find_left(c, "data", written->items[i])) == NULL)
             continue;
-        gets_data = true;
         compose_object(c, new->draft, c->ctl->options.force && !c->takes_over,
                        project_text(p, "it gets %s", left),
                        c->takes_over ? "add that mount in a later release"
                                      : "check that its image's version, its paths and its passwords fit that "
                                        "data, and use --force");
     }
-    if (!gets_data && new->draft->stored == NULL &&
+    if (new->draft->stored == NULL &&
         (left = find_left(c, "unit", project_text(p, "%s.service", new->draft->name))
                     ?: find_left(c, "unit", project_text(p, "%s@1.service", new->draft->name))) != NULL)
         compose_object_to_loss(c, new, project_text(p, "it returns without %s", left), "restore that mount");

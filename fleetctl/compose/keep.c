@@ -15,8 +15,10 @@ static void add_record(struct compose *c, struct compose_unit *unit)
     record_add(unit->file, RECORD_CHECKSUM, unit->draft->checksum);
     for (size_t i = 0; i < unit->draft->given.count; i++)
         record_add(unit->file, RECORD_GIVEN, unit->draft->given.items[i]);
-    if (c->project.skips_builds && unit->local->image != NULL) /* The image keeps its build arguments. */
-        record_copy(unit->file, RECORD_GIVEN, unit->draft->stored);
+    if (c->project.skips_builds && unit->local->image != NULL && unit->draft->stored != NULL)
+        UNIT_OPTION_FOREACH (option, unit->draft->stored, XFLEET_SECTION, RECORD_GIVEN)
+            if (!strlist_has(&unit->draft->lacking, option->value)) /* It may be a build argument. */
+                record_add(unit->file, RECORD_GIVEN, option->value);
     compose_record_image(c, unit);
     NAME_SET_FOREACH (target, &unit->draft->implied)
         record_add(unit->file, RECORD_IMPLIED, target->name);

@@ -54,16 +54,20 @@ void compose_record_image(struct compose *c, const struct compose_unit *new)
     struct project *p = &c->project;
     const json_t *settings = builds_settings(c->ctl, new->local),
                  *labels = json_object_get(settings, "Labels");
+    bool has_pgdata = false; /* Without it, PG_MAJOR is the version of a client. */
 
     if (settings == NULL && new->local->image != NULL) { /* It keeps the cluster's image. */
         record_copy(new->file, RECORD_DATABASE, new->draft->stored);
         record_copy(new->file, RECORD_DATA_PATH, new->draft->stored);
     }
+    JSON_FOREACH (item, json_object_get(settings, "Env"))
+        has_pgdata |= str_has_prefix(json_string_value(item) ?: "", "PGDATA=");
     JSON_FOREACH (item, json_object_get(settings, "Env")) {
         const char *text = json_string_value(item) ?: "";
         char *value = project_text(p, "%s", text), *name = strsep(&value, "=");
 
-        if (value != NULL && matches_any(name, "*_VERSION *_MAJOR"))
+        if (value != NULL && matches_any(name, "*_VERSION *_MAJOR") &&
+            (has_pgdata || !str_has_prefix(name, "PG_")))
             record_database(p, new->file, project_strip(p, "", name, strrchr(name, '_')), value);
         else if (value != NULL && value[0] == '/' && compose_names_data(p, name) &&
                  text[strspn(text, WORD_CHARACTERS "=/.-")] == '\0')

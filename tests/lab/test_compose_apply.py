@@ -231,6 +231,8 @@ def test_new_passwords_restart_a_service_once(cluster: Cluster) -> None:
         assert re.findall(r"(?m)^\d+(?=\t)", project.run(f"fleetctl history once-{name}")) == ["1", "2", "3"]
     services["db"]["environment"]["B_TOKEN"] = ""
     project.run(f"TOKEN=s3cret-3 {APPLY}", 1, "it loses the secret that it has as B_TOKEN")
+    project.run("printf new | fleetctl set-credential --no-restart once-db.A_TOKEN")
+    wait_until(lambda: "run fleetctl restart once-db" in project.attempt("fleetctl diff compose.yaml")[1], 60, "the warning")
 
 
 @lab_test(tier="long", hosts=1, deadline_s=900)
@@ -246,7 +248,7 @@ def test_the_data_of_a_pruned_service_stays_guarded(cluster: Cluster) -> None:
     for edit, why in (({"db": db | {"image": db["image"].replace(":17", ":18")}}, f"{gets} the volume systemd-back-data"),
                       ({"pg": db | {"environment": {"PASSWORD": "s3cret-new"}}}, gets),
                       ({"web": web | {"volumes": ["/srv/back:/srv"]}}, f"{gets} /srv/back"),
-                      ({"db": db | {"volumes": ["other:/data"]}}, "it returns without the data")):
+                      ({"db": db | {"volumes": ["other:/data", *db["volumes"][1:]]}}, "it returns without the data")):
         project.file["services"] = {"web": web} | edit
         project.run(APPLY, 1, why, "use --force")
     project.file["services"] = {"web": web, "db": db}
@@ -260,19 +262,23 @@ def test_the_data_of_a_pruned_service_stays_guarded(cluster: Cluster) -> None:
 def test_a_database_is_judged_by_its_image(cluster: Cluster) -> None:
     registry = with_addresses(cluster)
     images = {tag: registry.push(f"postgres:{tag}", Image("db", config={"Env": [
-        "PATH=/bin", f"PG_VERSION={tag}-1.pgdg120+1", "PGDATA=/data/pg"]})) for tag in ("17.1", "17.2", "18.0", "alpine")}
+        "PATH=/bin", f"PG_VERSION={tag}-1.pgdg120+1", "PGDATA=/data"]})) for tag in ("17.1", "17.2", "18.0", "alpine")}
     db = service(images["17.1"], volumes=["data:/data", "/var/lib/postgresql/data"], working_dir="/data")
     project = Project(cluster, "built", {"db": db}, volumes={"data": {}})
     project.apply(starts="db")
     del db["image"]
     db["build"] = {"args": {"BASE": "${BASE}"}}
     stages = "ARG BASE\nFROM $BASE AS base\nFROM base\n"
+    project.write("Dockerfile", stages + "ENV PGDATA=/data/pg")
+    project.run(f"BASE={images['17.2']} {APPLY}", 1, "new data directory /data/pg")
     project.write("Dockerfile", stages + "COPY Dockerfile /")
     project.apply(starts="db", before=f"BASE={images['17.2']}")
+    db["environment"] = {"PGDATA": "/var/lib/postgresql/data"}
+    project.run(f"{APPLY} --no-build", 1, "no longer name /data ")
     db["environment"] = {"COLOR": "red"}
     project.apply("--no-build", starts="db")
     for tag, line, why in (("18.0", "", "postgres:17 has written its data, which postgres:18"),
-                           ("17.2", "ENV PGDATA=/data/new", "no longer name /data/pg"),
+                           ("17.2", "ENV PGDATA=/data/new", "no longer name /data "),
                            ("alpine", "ENV MARIADB_VERSION=1:11.4.2+maria", "which mariadb:11.4 may"),
                            ("alpine", "LABEL org.label-schema.name=OpenSearch org.label-schema.version=2.1", "opensearch:2 may")):
         project.write("Dockerfile", stages + line)
@@ -281,7 +287,7 @@ def test_a_database_is_judged_by_its_image(cluster: Cluster) -> None:
     db["image"] = images["alpine"]
     project.apply("--force", starts="db")
     db |= {"image": images["alpine"].replace("alpine", "trixie"), "working_dir": "/tmp"}
-    project.run(APPLY, 1, "postgres:alpine has written its data", "no longer name /data ")
+    project.run(APPLY, 1, "postgres:alpine has written its data", "leaves its working directory")
 
 
 def draw_edit(chance: random.Random, services: dict[str, Any], fresh: str) -> tuple[str, set[str]]:
