@@ -344,6 +344,22 @@ static void choose_package(struct planner *p, const struct survey *host)
         plan_of(p, host)->package = package;
 }
 
+static void warn_of_level(struct planner *p)
+{
+    HOST_FOREACH (host, p) {
+        const struct package *package = plan_of(p, host)->package;
+
+        if (package != NULL && host->status != NULL &&
+            setup_level_of(package->version) > ctl_api_count(host->status, "featureLevel")) {
+            SAY(p, warnings,
+                "when all machines have fleet %s, the feature level rises, and a downgrade needs a backup: "
+                "to defer that, see docs/guide/upgrade.md",
+                package->version);
+            return;
+        }
+    }
+}
+
 /* Hosts that start or join first may complete the voters. The same check precedes each restart. */
 static void check_restarts(struct planner *p)
 {
@@ -479,6 +495,7 @@ void setup_plan_make(const struct setup_input *input, struct setup_plan *ret)
     (p->contact != NULL ? check_restarts : plan_without_leader)(p);
     if (ret->hosts[0].part == PART_FOUNDER && input->replace->count > 0)
         SAY(p, obstacles, "--replace needs a cluster: name one of its members, too");
+    warn_of_level(p);
     check_removals(p);
     plan_firewalls(p);
     check_witness(p);
