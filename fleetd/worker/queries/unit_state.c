@@ -254,8 +254,9 @@ static int run_command(sd_bus *bus, const Fleet__HostRequest *request, enum proc
 }
 
 /* Scripts with a volume as $0, and fleet-clean as $1. Without --force, Podman refuses a volume that another
- * container uses. */
+ * container uses. Only "exists" takes no abbreviation. */
 #define CHECK_VOLUME                                                                          \
+    "podman volume exists \"$0\" && "                                                         \
     "path=$(podman volume inspect --format '{{.Mountpoint}}' \"$0\" 2>/dev/null) || exit 0; " \
     "exec \"$1\" check-volume \"$path\""
 #define DELETE_VOLUME "podman volume exists \"$0\"; test $? = 1 || exec podman volume rm \"$0\""
