@@ -225,3 +225,22 @@ def test_each_task_of_a_move_asks_podman_once(cluster: Cluster) -> None:
     assert inside(target, "db.service", "find /data /plain -type f") == "/plain/row"
     tasks = re.findall(r"fleet-move (\d+) inspect", source.read("/run/calls"))
     assert len(tasks) == len(set(tasks)) >= 3, tasks
+
+
+@lab_test(tier="long", topic="containers", hosts=1, deadline_s=600)
+def test_a_failed_container_gets_only_its_stop_time(cluster: Cluster) -> None:
+    """The program ignores SIGTERM, and systemd's own limit would never end it."""
+    [host] = cluster.hosts
+    image = give_podman(cluster).push("plain:1", Image("plain"))
+    host.write("/etc/systemd/system.conf.d/stop.conf", "[Manager]\nDefaultTimeoutStopSec=1h\n")
+    host.systemctl("daemon-reload")
+    server = (f"Image={image}", "Exec=httpd -f -p 80 -h /www", "StopTimeout=1")
+    check = ("[X-Fleet]", "Announce=80", "DynamicPort=yes", "HealthIntervalSec=1")
+    url, limit = "HealthCheck=http://localhost:${PORT}/", ("[Service]", "TimeoutStartSec=20")
+    cluster.ctl(host, "start", write_quadlet(host, "sick.container", *server, *check, url), timeout=DEADLINE_S)
+    inside(host, "sick.service", "rm /www/index.html")
+    cluster.ctl(host, "start", "--no-block", write_quadlet(host, "late.container", *server, *limit, *check, url + "absent"),
+                write_quadlet(host, "silent.container", *server, "Notify=healthy", "HealthCmd=false", *limit))
+    for unit, cause in {"sick": "a failed health check", "late": "no passed health check", "silent": "timeout"}.items():
+        wait_until(lambda: host.run(["systemctl", "is-failed", unit], check=False).returncode == 0, 90, f"{unit} to fail")
+        wait_until(lambda: cluster.ctl(host, "status", "-n0", unit, check=False).stdout, 30, cause, accept=lambda t: cause in t)

@@ -135,6 +135,29 @@ static void align_stop_times(struct unit_file *service, char **command, const st
     }
 }
 
+void container_limit_abort(struct unit_file *service, const char *unit)
+{
+    static const char *const own[] = {"TimeoutAbortSec", "TimeoutStartFailureMode", "WatchdogSec",
+                                      "WatchdogSignal", "KillSignal"};
+    _cleanup_(strlist_done) struct strlist flags = {0};
+    _cleanup_(freep) char *value = NULL;
+    unsigned stop_s = PODMAN_STOP_S;
+    const char *text;
+
+    UNIT_OPTION_FOREACH (option, service, "Service", NULL)
+        if (STR_INDEX(own, option->name) >= 0)
+            return;
+    quadlet_generated_flags(service, unit, &flags);
+    text = quadlet_flag_last(&flags, "stop-timeout");
+    if (stop_limit_s(service) > 0 ||
+        (text != NULL && !text_number(text, text + strlen(text), UINT16_MAX, &stop_s)))
+        return;
+    value = xasprintf("%u", stop_s ?: 1);
+    unit_file_add(service, "Service", "TimeoutAbortSec", value);
+    unit_file_add(service, "Service", "TimeoutStartFailureMode", "abort");
+    unit_file_add(service, "Service", "WatchdogSignal", "SIGTERM");
+}
+
 /* ---- names ---- */
 
 /* Newer generators stop a container by its name, which may belong to another unit. */

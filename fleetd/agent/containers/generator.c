@@ -221,6 +221,17 @@ static void add_recreations(struct unit_file *service, const struct preparation 
     }
 }
 
+/* Whether the unit is written without container_limit_abort(), as by fleet 3.1, and is not to be restarted.
+ * The new options would restart it outside of a rollout. */
+static bool keeps_slow_abort(const struct preparation *p)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    const struct unit_file *file = unit != NULL ? revision_file(unit->written) : NULL;
+
+    return file != NULL && unit_file_get(file, "Service", "TimeoutAbortSec") == NULL &&
+           p->assignment->restart <= unit->record.asked;
+}
+
 enum prepare_result container_generate(struct preparation *p, struct container_state *state)
 {
     _cleanup_(unit_file_freep) struct unit_file *generated = NULL, *amended = unit_file_new();
@@ -245,6 +256,8 @@ enum prepare_result container_generate(struct preparation *p, struct container_s
     }
     add_recreations(amended, p, state);
     container_amend(amended, generated, p->name, p->file, p->requirements);
+    if (p->requirements->quadlet->kind == QUADLET_CONTAINER && !keeps_slow_abort(p))
+        container_limit_abort(amended, p->name);
     state->service = container_service(amended, p->file, &state->input);
     return PREPARE_DONE;
 }
