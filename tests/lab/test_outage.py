@@ -241,6 +241,6 @@ def test_a_failed_container_gets_only_its_stop_time(cluster: Cluster) -> None:
     inside(host, "sick.service", "rm /www/index.html")
     cluster.ctl(host, "start", "--no-block", write_quadlet(host, "late.container", *server, *limit, *check, url + "absent"),
                 write_quadlet(host, "silent.container", *server, "Notify=healthy", "HealthCmd=false", *limit))
-    for unit, cause in {"sick": "a failed health check", "late": "no passed health check", "silent": "timeout"}.items():
+    for unit, cause in {"sick": "404 Not Found", "late": "404 Not Found", "silent": "timeout"}.items():
         wait_until(lambda: host.run(["systemctl", "is-failed", unit], check=False).returncode == 0, 90, f"{unit} to fail")
         wait_until(lambda: cluster.ctl(host, "status", "-n0", unit, check=False).stdout, 30, cause, accept=lambda t: cause in t)
