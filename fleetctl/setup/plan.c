@@ -209,7 +209,7 @@ static enum host_part choose_part(struct planner *p, const struct survey *host)
         return PART_SILENT;
     }
     if (p->contact != NULL)
-        SAY(p, warnings, "%s is no member any more, and is dropped from the remembered hosts",
+        SAY(p, warnings, "%s is replaced or is no member any more, so this laptop will forget it",
             host->destination);
     return p->contact != NULL ? PART_NONE : PART_SILENT;
 }

@@ -224,7 +224,7 @@ def test_firewalls_follow_the_members(lab: Lab) -> None:
     said = laptop(lab, "fleetctl setup", status=1)
     assert "need no change" in said and "node3 is unfit: dynamic-ports" in said, said
     lab.node3.run(["sh", "-ec", "nft delete table inet own; fleetctl leave --force"], timeout=180)
-    assert "admin@node3 is no member any more" in laptop(lab, "fleetctl setup")
+    assert "admin@node3 is replaced or is no member" in laptop(lab, "fleetctl setup")
     assert re.findall(r"10\.77\.0\.(\d)", lab.node2.run(["ufw", "show", "added"]).stdout) == ["9", "1"]
     assert re.findall(r"10\.77\.0\.(\d)", lab.node1.run(["firewall-cmd", "--list-rich-rules"]).stdout) == ["2"]
     lab.node1.systemctl("disable", "--now", "firewalld")

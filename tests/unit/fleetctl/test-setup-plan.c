@@ -87,7 +87,7 @@ static const struct row {
     {.name = "stopped", {STOPPED(1)}, "n1: start fleetd"},
     {.name = "no majority", {MEMBER(1), BARE(4)}, "reaches a leader"},
     {.name = "removed", {ALONE, MEMBER(2)}, "h2 has a cluster's data"},
-    {.name = "has left", {ALONE, INSTALLED BARE(2)}, "h2 is no member any more", .id = "A"},
+    {.name = "has left", {ALONE, INSTALLED BARE(2)}, "h2 is replaced or is no member", .id = "A"},
     {.name = "rebuilt first host",
      {"id=" ID(9) "\n" BARE(3), DATA THIRD("lost")},
      "only the lost n3 has the data of db|add --replace=n3"},
