@@ -199,6 +199,8 @@ def test_ordinary_days_raise_no_alarm(cluster: Cluster) -> None:
     for event in ("there", "back"):
         ctl(cluster, "move", DB)
         goes_on(event)
+    wait_until((mirror.root / "var/lib/db/rows").exists, 60, "the former home to prepare the unit")
+    sh(mirror, "rm /var/lib/db/rows")  # Without ExecPrepare=, its output counts as foreign data.
     ctl(cluster, "apply", unit(cluster, "db", *lines, "DynamicUser=yes"))
     goes_on("dynamic-user")
 
