@@ -205,6 +205,7 @@ def test_ordinary_days_raise_no_alarm(cluster: Cluster) -> None:
     goes_on("dynamic-user")
 
     ctl(cluster, "destroy", DB)
+    sh(home, "systemd-run -pType=exec --unit=fleetd-move-last-round --working-directory=/var/lib/private/db sleep 1d")
     ctl(cluster, "clean", "--what=state", DB)
     wait_until(lambda: not [path for host in cluster.hosts for path in host.root.glob("var/lib/.fleet-inventories/*")], 60,
                "the inventories to go")

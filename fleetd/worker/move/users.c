@@ -92,7 +92,8 @@ static bool may_work_for(unsigned pid, const struct strlist *units)
     return false;
 }
 
-/* The sender of a failed move may still wait for its lost target. It only reads. */
+/* The sender of a failed move, or of a destroyed unit's round, may still wait for its target. It only reads.
+ */
 static bool is_task_of_move(unsigned pid)
 {
     char text[HEAD_SIZE];
@@ -298,7 +299,7 @@ static bool may_write(const struct hold *hold, const struct stat *st)
 /* systemd itself holds the files of units, such as those of ListenFIFO= and its store of descriptors. */
 static bool counts(const struct users_search *search, const struct hold *hold, const struct stat *st)
 {
-    if (search->only_writers && (!may_write(hold, st) || is_task_of_move(hold->pid)))
+    if ((search->only_writers && !may_write(hold, st)) || is_task_of_move(hold->pid))
         return false;
     return search->running == NULL || (hold->pid != 1 && !may_work_for(hold->pid, search->running));
 }
