@@ -135,7 +135,7 @@ static int locate_volume(struct site *site, bool creates, struct err *err)
     site->has_volume = r == 0;
     if (r == -ENOENT)
         r = program_run(PODMAN("info", "--format={{.Store.VolumePath}}"), &path, err);
-    else if (r == 0 && path == NULL)
+    else if (r >= 0 && path == NULL)
         r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
     if (r < 0)
         return -EIO;
