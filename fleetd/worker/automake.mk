@@ -38,6 +38,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/move/site.c fleetd/worker/move/site.h \
 	fleetd/worker/move/slots.c fleetd/worker/move/slots.h \
 	fleetd/worker/move/tasks.c fleetd/worker/move/tasks.h \
+	fleetd/worker/move/orders.h fleetd/worker/move/receiver.c \
 	fleetd/worker/move/transfer.c fleetd/worker/move/transfer.h \
 	fleetd/worker/move/users.c fleetd/worker/move/users.h \
 	fleetd/worker/move/watcher.c fleetd/worker/move/watcher.h \
