@@ -327,9 +327,42 @@ def million(cluster: Cluster, size_mb: int) -> bool:
                   f"at most {memory / 1e6:.0f} MB on both hosts", elapsed_s < 30 and memory < 200e6)
 
 
-OUTAGE_PARTS = ("uploads",)  # The first copy of "million" takes too long.
+def move(cluster: Cluster, size_mb: int) -> bool:
+    """The unit changes one file at its stop. The floor is the outage without uploads."""
+    def outage_s() -> tuple[Host, float]:
+        [source] = cluster.wait_active(DB)
+        ctl(cluster, "move", DB)
+        [target] = cluster.wait_active(DB)
+        assert target is not source
+        return target, float(target.read("/run/started")) - float(target.read(f"{UPLOADS}/stopped"))
+
+    def apply(*options: str) -> None:
+        ctl(cluster, "apply", write(cluster, DB, "[Service]", "ExecStart=/bin/sh -c 'date +%%s.%%N >/run/started; exec sleep inf'",
+                                    f"ExecStop=/bin/sh -c 'date +%%s.%%N >{UPLOADS}/stopped'", "StateDirectory=ext4/db",
+                                    "[X-Fleet]", "UpdateWatchSec=1", *options))
+
+    def measure(what: str) -> None:
+        home, took_s = outage_s()
+        walk_s = min(find_s(home) for _ in range(2))
+        print(f"a move of 200,000 files {what}: down for {took_s:.1f} s; with one file: {alone_s:.1f} s; "
+              f"the rest is {(took_s - alone_s) / walk_s:.1f} times find: {walk_s:.2f} s", flush=True)
+
+    for host in cluster.hosts:
+        mount_disk(host, "ext4", 8192, "-N", "1200000")
+    apply()
+    ctl(cluster, "restart", DB)
+    home, alone_s = outage_s()
+    home.run(["python3", "-c", MAKE_UPLOADS, UPLOADS, "200000"], timeout=1800)
+    measure("without a mirror")
+    apply("MirrorIntervalSec=30s")
+    wait_until(lambda: '"ready"' in ctl(cluster, "list-mirrors", "-o", "json"), 600, "the first copy")
+    measure("to their mirror")
+    return True
+
+
+OUTAGE_PARTS = ("uploads", "move")  # The first copy of "million" takes too long.
 PARTS: dict[str, Callable[[Cluster, int], bool]] = {
-    part.__name__: part for part in (idle, pause, reflinks, pgbench, failover, many, uploads, million)}
+    part.__name__: part for part in (idle, pause, reflinks, pgbench, failover, many, uploads, million, move)}
 
 
 def run_part(name: str, build: Path, size_mb: int) -> bool:

@@ -419,7 +419,7 @@ static int check_installable(const struct job *job, struct site *site, struct er
         return present;
     if (copy < 0 && job->kept_id == 0)
         return err_set(err, -ENODATA, "it has no staged copy with this id");
-    return present >= 0 ? site_check_writers(site, present, false, 0, err) : 0;
+    return present >= 0 ? site_check_writers(present, NULL, err) : 0;
 }
 
 /* The work directory stays only for displaced data. */
@@ -457,7 +457,7 @@ static int retire(struct job *job, struct err *err)
 
         if (present == -ENOENT)
             continue;
-        if (present < 0 || site_check_writers(site, present, false, 0, err) < 0 ||
+        if (present < 0 || site_check_writers(present, NULL, err) < 0 ||
             condition_replace_data(site_retire, site, false, err) < 0)
             return site_blame(site, -EIO, err);
         name_displaced(site);

@@ -81,7 +81,7 @@ static int check_source(struct site *sites, size_t count, struct err *err)
             return site_blame(&sites[i], fd, err);
         if (condition_check(&sites[i], err) < 0)
             return site_blame(&sites[i], -ESTALE, err);
-        if (fd >= 0 && site_check_writers(&sites[i], fd, true, now_ms() + SEARCH_MS / count, err) < 0)
+        if (fd >= 0 && site_check_other_writers(&sites[i], fd, now_ms() + SEARCH_MS / count, err) < 0)
             return site_blame(&sites[i], -EBUSY, err);
         if (fd >= 0 && sites[i].refuses_setuid && privileges_check(fd, now_ms() + SEARCH_MS / count, err) < 0)
             return site_blame(&sites[i], -EPERM, err);

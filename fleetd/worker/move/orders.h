@@ -19,13 +19,14 @@ enum order_kind {
     ORDER_RENAME, /* The value is a likeness(), and a path of PATH_MAX bytes follows. See rename_like(). */
     /* The value is the site's 'is_vouched'. The generation of the mirror's copy comes before the answer. */
     ORDER_VOUCH,
-    /* Only in a listed round. The value is the size of a list (path_list.h), which follows. */
-    ORDER_LIST, /* The following orders change only these paths. */
-    ORDER_DELETE,
+    /* The value is the size of a list (path_list.h), which follows. A full round has neither. */
+    ORDER_LIST,    /* The following orders write only to these paths. */
+    ORDER_DELETE,  /* Only in a listed round. */
+    ORDER_COMPARE, /* The value is a scan's 'metadata'. The answer is whether the copy has the same. */
 };
 
-/* The reply to ORDER_OPEN that asks for ORDER_VOUCH. Version 3.1 ignores it. */
-#define OPENED_FOR_MIRROR 1
+/* The answer to ORDER_OPEN. Version 3.1 ignores it, and knows no order from ORDER_VOUCH on. */
+enum { OPENED_BY_VERSION_3_1, OPENED_FOR_MIRROR /* It asks for ORDER_VOUCH. */, OPENED_WITHOUT_MIRROR };
 
 enum copy_kind { COPY_PLAIN, COPY_HAS_LINKS, COPY_EMPTY };
 

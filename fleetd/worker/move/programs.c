@@ -157,7 +157,7 @@ static pid_t start_pump(bool (*pump)(int, int, struct piece *), int local, int s
 
 static bool only_deletes(const struct rsync_run *run)
 {
-    return run->mode == RSYNC_PRUNE || run->mode == RSYNC_PRUNE_LEAN;
+    return run->mode == RSYNC_PRUNE || run->mode == RSYNC_PRUNE_LISTED || run->mode == RSYNC_PRUNE_LEAN;
 }
 
 static void make_command(const struct rsync_run *run, struct strlist *argv)
@@ -170,19 +170,20 @@ static void make_command(const struct rsync_run *run, struct strlist *argv)
         [RSYNC_REPLACE] = "-dRS --ignore-times",
         [RSYNC_OVERWRITE] = "-dRW --ignore-times --inplace",
         [RSYNC_TOP] = "-d --exclude=*",
+        [RSYNC_PRUNE_LISTED] = "-dR --delete --existing --ignore-existing",
         [RSYNC_PRUNE_LEAN] = "-r --delete --existing --ignore-existing",
         [RSYNC_TREE_LEAN] = "-rS --delete",
         [RSYNC_CHECKSUMS] = "-rS --delete --checksum --inplace",
     };
     const bool is_lean = run->mode >= RSYNC_PRUNE_LEAN;
-    const bool has_list = run->mode >= RSYNC_PATCH && run->mode <= RSYNC_OVERWRITE;
+    const bool copies_list = run->mode >= RSYNC_PATCH && run->mode <= RSYNC_OVERWRITE;
 
     /* A remote shell would pass on the sender's features. These are those of every rsync since 3.2. */
     if (run->list < 0)
         strlist_add_split(argv, is_lean ? "rsync --server -e.iLsfxCIv" : "rsync --server -e.LsfxCIv", ' ');
     else
         strlist_add_split(argv, is_lean ? "rsync" : "rsync --no-inc-recursive", ' ');
-    strlist_add(argv, run->mode == RSYNC_PRUNE_LEAN ? "-lD" : "-lptgoDHAXz");
+    strlist_add(argv, only_deletes(run) && run->mode != RSYNC_PRUNE ? "-lD" : "-lptgoDHAXz");
     strlist_add_split(argv, "--numeric-ids --force --modify-window=-1", ' ');
     strlist_add_split(argv, modes[run->mode], ' ');
     strlist_add_split(argv, "--filter=-x security.selinux,--filter=-x system.*", ',');
@@ -190,9 +191,9 @@ static void make_command(const struct rsync_run *run, struct strlist *argv)
         strlist_add_split(argv, ". " JAIL_DATA, ' ');
         return;
     }
-    if (has_list)
+    if (copies_list || run->mode == RSYNC_PRUNE_LISTED)
         strlist_add_split(argv, "--files-from=- --from0 --ignore-missing-args", ' ');
-    if (has_list || run->mode == RSYNC_CHECKSUMS)
+    if (copies_list || run->mode == RSYNC_CHECKSUMS)
         strlist_add_split(argv, "--info=progress2 --no-h", ' ');
     strlist_add(argv, "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3' sh");
     strlist_add_split(argv, "--blocking-io " JAIL_DATA " target:" JAIL_DATA, ' ');

@@ -24,8 +24,9 @@ enum rsync_mode {
     RSYNC_REPLACE,      /* Replaces them instead, so that no write goes through an outdated hard link. */
     RSYNC_OVERWRITE,    /* Sends them whole, in place. On a fast network, that is quicker than to compare. */
     /* Version 3.1 lacks the following ones. */
-    RSYNC_TOP,        /* Copies only the attributes of the directory itself. */
-    RSYNC_PRUNE_LEAN, /* This and the next two keep only a few directories in memory. */
+    RSYNC_TOP,          /* Copies only the attributes of the directory itself. */
+    RSYNC_PRUNE_LISTED, /* Only deletes, and only in the listed directories. */
+    RSYNC_PRUNE_LEAN,   /* This and the next two keep only a few directories in memory. */
     RSYNC_TREE_LEAN,
     RSYNC_CHECKSUMS, /* Deletes, reads all files on both hosts, and changes in place those that differ. */
     RSYNC_MODE_COUNT,

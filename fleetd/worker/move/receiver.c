@@ -38,7 +38,7 @@ static void receiver_done(struct receiver *r)
 
 static const struct strlist *listed_paths(const struct receiver *r)
 {
-    return r->digest != NULL ? &r->listed : NULL;
+    return r->digest != NULL || r->listed.count > 0 ? &r->listed : NULL;
 }
 
 static int disk_error(struct err *err)
@@ -90,7 +90,7 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
     if (r->copy < 0)
         return disk_error(err);
     site_label_copy(site, r->copy);
-    return site->mirror_id != 0 ? OPENED_FOR_MIRROR : 0;
+    return site->mirror_id != 0 ? OPENED_FOR_MIRROR : OPENED_WITHOUT_MIRROR;
 }
 
 static int take_vouch(const struct receiver *r, bool is_vouched, struct err *err)
@@ -141,6 +141,13 @@ static int measure(const struct receiver *r, uint64_t size, struct err *err)
                ?: scan.count == 0 ? COPY_EMPTY
               : scan.has_links    ? COPY_HAS_LINKS
                                   : COPY_PLAIN;
+}
+
+static int compare_copy(const struct receiver *r, uint64_t metadata, struct err *err)
+{
+    _cleanup_(scan_done) struct scan scan = {.is_detailed = true};
+
+    return scan_tree(&scan, r->copy, err) ?: scan.metadata == metadata;
 }
 
 /* A listed round would not restore any other file. */
@@ -209,6 +216,10 @@ static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *e
                    ?: rename_like(r, path, r->copy, memcpy(rest, path, sizeof path), value);
     if (r->copy >= 0 && kind == ORDER_LIST && r->digest != NULL)
         return take_list(r, value, err);
+    if (r->copy >= 0 && kind == ORDER_LIST && r->slot == NULL)
+        return read_list(value, &r->listed, err);
+    if (r->copy >= 0 && kind == ORDER_COMPARE)
+        return compare_copy(r, value, err);
     if (r->copy >= 0 && kind == ORDER_DELETE && r->digest != NULL)
         return delete_listed(r, value, err);
     if (r->copy >= 0 && kind == ORDER_COMPLETE)

@@ -25,18 +25,39 @@ static int compare(const void *a, const void *b)
     return memcmp(a, b, sizeof(uint64_t));
 }
 
-static uint64_t stamp_of(const char *salt, const char *path, const struct stat *st)
+static uint64_t hash_facts(const char *salt, const char *path, const uint64_t *facts, size_t size)
 {
-    const uint64_t facts[] = {st->st_dev, st->st_ino, st->st_size, st->st_ctim.tv_sec, st->st_ctim.tv_nsec};
     struct sha256_ctx hash;
     uint64_t stamp;
 
     sha256_init(&hash);
-    sha256_update(&hash, sizeof facts, (const uint8_t *)facts);
+    sha256_update(&hash, size, (const uint8_t *)facts);
     sha256_update(&hash, strlen(salt) + 1, (const uint8_t *)salt);
     sha256_update(&hash, strlen(path), (const uint8_t *)path);
     sha256_digest(&hash, sizeof stamp, (uint8_t *)&stamp);
     return stamp;
+}
+
+static uint64_t stamp_of(const char *salt, const char *path, const struct stat *st)
+{
+    const uint64_t facts[] = {st->st_dev, st->st_ino, st->st_size, st->st_ctim.tv_sec, st->st_ctim.tv_nsec};
+
+    return hash_facts(salt, path, facts, sizeof facts);
+}
+
+static uint64_t metadata_of(const char *path, const struct stat *st)
+{
+    const uint64_t size = S_ISDIR(st->st_mode) ? 0 : st->st_size,
+                   links = S_ISDIR(st->st_mode) ? 0 : st->st_nlink;
+    const uint64_t facts[] = {size,       links,       st->st_mode,        st->st_uid,
+                              st->st_gid, st->st_rdev, st->st_mtim.tv_sec, st->st_mtim.tv_nsec};
+
+    return hash_facts("", path, facts, sizeof facts);
+}
+
+uint64_t scan_inode_key(uint64_t device, uint64_t inode)
+{
+    return device << 32 ^ inode;
 }
 
 uint64_t scan_hash(const char *text)
@@ -100,25 +121,41 @@ uint64_t scan_disk_bytes(const struct stat *st)
     return !S_ISDIR(st->st_mode) && st->st_nlink > 1 ? bytes / st->st_nlink : bytes;
 }
 
+/* Returns whether the entry has changed. */
+static bool take_stamp(struct scan *scan, const char *path, const struct stat *st)
+{
+    uint64_t stamp;
+
+    if (scan->is_detailed)
+        scan->metadata += metadata_of(path, st);
+    if (scan->salt == NULL)
+        return false;
+    stamp = stamp_of(scan->salt, path, st);
+    scan->digest += stamp;
+    if (scan->is_detailed)
+        stamps_add(&scan->inodes, scan_inode_key(st->st_dev, st->st_ino));
+    else if (!scan_is_recent(st, time(NULL)))
+        stamps_add(&scan->stamps, stamp);
+    if (stamps_have(&scan->copied, stamp))
+        return false;
+    if (scan->is_detailed && S_ISDIR(st->st_mode)) {
+        strbuf_add(&scan->changed_directories, path);
+        strbuf_add_bytes(&scan->changed_directories, "/", sizeof "/");
+    }
+    return true;
+}
+
 static bool on_entry(const struct scan_entry *entry, void *data)
 {
     struct scan *scan = data;
     const char *path = entry->path;
     const struct stat *st = &entry->st;
     const uint64_t disk_bytes = (uint64_t)st->st_blocks * S_BLKSIZE;
-    const bool is_linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1;
-    uint64_t stamp;
 
     scan->count++;
     scan->disk_bytes += scan_disk_bytes(st);
-    scan->has_links = scan->has_links || is_linked;
-    if (scan->salt == NULL)
-        return true;
-    stamp = stamp_of(scan->salt, path, st);
-    scan->digest += stamp;
-    if (!scan_is_recent(st, time(NULL)))
-        stamps_add(&scan->stamps, stamp);
-    if (stamps_have(&scan->copied, stamp))
+    scan->has_links = scan->has_links || (!S_ISDIR(st->st_mode) && st->st_nlink > 1);
+    if (!take_stamp(scan, path, st))
         return true;
     scan->changed_count++;
     strbuf_add_bytes(&scan->changed, path, strlen(path) + 1);
@@ -217,9 +254,14 @@ int scan_list(int directory, const struct strlist *only, scan_visitor *visit, vo
 
 int scan_tree(struct scan *scan, int directory, struct err *err)
 {
-    const int r = scan_list(directory, scan->only, on_entry, scan, err);
+    struct stat top;
+    int r;
 
+    if (fstat(directory, &top) == 0)
+        (void)take_stamp(scan, ".", &top);
+    r = scan_list(directory, scan->only, on_entry, scan, err);
     stamps_sort(&scan->stamps);
+    stamps_sort(&scan->inodes);
     return r;
 }
 
@@ -227,7 +269,9 @@ void scan_done(struct scan *scan)
 {
     free(scan->copied.items);
     free(scan->stamps.items);
+    free(scan->inodes.items);
     strbuf_done(&scan->changed);
+    strbuf_done(&scan->changed_directories);
 }
 
 struct lasting_digest {

@@ -37,6 +37,7 @@ struct scan {
     const char *salt;           /* Input: stamps with another salt match nothing; NULL: it only counts. */
     struct stamps copied;       /* Input: the 'stamps' of the last pass. */
     const struct strlist *only; /* Input: as in scan_list(). */
+    bool is_detailed;           /* Input: fill the last three fields, and not 'stamps'. */
 
     struct stamps stamps;  /* Without those of very recent changes, which may still be in progress. */
     uint64_t digest;       /* Of all entries. */
@@ -46,6 +47,11 @@ struct scan {
     uint64_t changed_data_bytes; /* 'changed_bytes' without the holes. */
     bool has_holes;              /* A changed file is sparse. */
     bool has_links;              /* Some file has several names. */
+
+    /* These include the top directory. */
+    uint64_t metadata;                 /* A digest of all that stat(2) shows and that a copy keeps. */
+    struct stamps inodes;              /* By scan_inode_key(). */
+    struct strbuf changed_directories; /* Like 'changed', with a slash behind each path. */
 };
 
 /* Returns whether the walk goes on. */
@@ -64,6 +70,7 @@ void scan_done(struct scan *scan);
 
 /* Whether a change of the entry may have been in progress at that time, or may get the same ctime. */
 bool scan_is_recent(const struct stat *st, time_t synced_at);
+uint64_t scan_inode_key(uint64_t device, uint64_t inode);
 /* The names of a file share its bytes. */
 uint64_t scan_disk_bytes(const struct stat *st);
 

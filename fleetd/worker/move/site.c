@@ -312,19 +312,29 @@ void site_label_copy(const struct site *site, int copy)
 
 /* ---- what would stay behind ---- */
 
-int site_check_writers(const struct site *site, int data, bool units_run, uint64_t until_ms, struct err *err)
+static int check_writers(int data, const struct users_search *search, struct err *err)
 {
-    const struct users_search search = {
-        .only_writers = true, .running = units_run ? site->units : NULL, .until_ms = until_ms};
     struct err why = {0};
-    /* An older fleetd names no units. */
-    const int r = units_run && site->units->count == 0 ? 0 : users_check(data, &search, &why);
+    const int r = users_check(data, search, &why);
 
     if (r == -EBUSY)
         return err_set(
             err, r,
             "%s, and would write to the old copy: end that process, or tie its unit by MachineOf=", why.text);
     return r < 0 ? err_set(err, r, "%s", why.text) : 0;
+}
+
+/* An older fleetd names no units. */
+int site_check_other_writers(const struct site *site, int data, uint64_t until_ms, struct err *err)
+{
+    const struct users_search search = {.only_writers = true, .running = site->units, .until_ms = until_ms};
+
+    return site->units->count > 0 ? check_writers(data, &search, err) : 0;
+}
+
+int site_check_writers(int data, const struct stamps *inodes, struct err *err)
+{
+    return check_writers(data, &(struct users_search){.only_writers = true, .inodes = inodes}, err);
 }
 
 static char *last_pass_path(const struct site *site)

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetd/worker/move/scan.h"
 
 #define MOVES_DIRECTORY "/run/fleet/moves"
 
@@ -83,8 +84,10 @@ bool site_has_entries(int directory, const char *name);
 int site_remove_if_empty(struct site *site, struct err *err);
 int site_refuse_only_copy(struct err *err);
 
-/* Fails if a process that stays on this host could write to 'data'. 'until_ms' is as in users.h. */
-int site_check_writers(const struct site *site, int data, bool units_run, uint64_t until_ms, struct err *err);
+/* Fails if a process that stays on this host could write to 'data'. The first is for running units, and the
+ * second for stopped ones. 'until_ms' and 'inodes' are as in users.h. */
+int site_check_other_writers(const struct site *site, int data, uint64_t until_ms, struct err *err);
+int site_check_writers(int data, const struct stamps *inodes, struct err *err);
 /* Records that the last pass begins now. */
 void site_note_last_pass(const struct site *site);
 uint64_t site_last_pass_ms(const struct site *site); /* By the wall clock; 0: unknown. */

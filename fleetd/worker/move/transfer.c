@@ -77,11 +77,22 @@ static void on_progress(uint64_t bytes, void *data)
     transfer_publish(&s->progress);
 }
 
+static int put_order(enum order_kind kind, uint64_t value, struct err *err)
+{
+    return transfer_put(&(struct order){htobe64(kind), htobe64(value)}, sizeof(struct order), err);
+}
+
+static int get_answer(struct err *err)
+{
+    uint8_t answer = 0;
+
+    return transfer_get(&answer, sizeof answer, err) ?: answer;
+}
+
 /* Returns the answer. */
 static int order(struct sender *s, enum order_kind kind, uint64_t value, struct err *err)
 {
-    uint8_t answer = 0;
-    int r = transfer_put(&(struct order){htobe64(kind), htobe64(value)}, sizeof(struct order), err);
+    int r = put_order(kind, value, err);
 
     if (r >= 0 && kind == ORDER_RENAME)
         r = transfer_put(s->path, sizeof s->path, err);
@@ -92,9 +103,7 @@ static int order(struct sender *s, enum order_kind kind, uint64_t value, struct 
                       err);
     if (r >= 0 && kind == ORDER_VOUCH)
         r = transfer_get(&s->generation, sizeof s->generation, err);
-    if (r >= 0)
-        r = transfer_get(&answer, sizeof answer, err);
-    return r < 0 ? r : answer;
+    return r < 0 ? r : get_answer(err);
 }
 
 /* Without stamps, all files count as changed. */
@@ -165,6 +174,22 @@ static int send_list(struct sender *s, enum order_kind kind, const struct strbuf
     return order(s, kind, paths.size, err);
 }
 
+/* Whether this is a last pass in which rsync needs to see only the changes. */
+static bool is_small_rest(const struct sender *s, const struct scan *scan)
+{
+    return scan->is_detailed && s->is_lean && scan->changed_count <= scan->count / 4 &&
+           scan->changed.size <= BATCH_SIZE;
+}
+
+static int prune(struct sender *s, const struct scan *scan, struct err *err)
+{
+    if (scan->only != NULL)
+        return send_list(s, ORDER_DELETE, &scan->changed, err);
+    if (is_small_rest(s, scan))
+        return send_files(s, &scan->changed_directories, RSYNC_PRUNE_LISTED, err);
+    return order(s, ORDER_RSYNC, s->is_lean ? RSYNC_PRUNE_LEAN : RSYNC_PRUNE, err);
+}
+
 /* Also learns whether it is quicker to compare files or to send them. */
 static int send_changes(struct sender *s, const struct scan *scan, struct err *err)
 {
@@ -175,9 +200,10 @@ static int send_changes(struct sender *s, const struct scan *scan, struct err *e
     int copy_kind, r = follow_renames(s, &scan->changed, &alike, &others, err);
 
     if (r >= 0)
-        r = scan->only != NULL ? send_list(s, ORDER_DELETE, &scan->changed, err)
-                               : order(s, ORDER_RSYNC, s->is_lean ? RSYNC_PRUNE_LEAN : RSYNC_PRUNE, err);
-    r = copy_kind = r < 0 ? r : order(s, ORDER_MEASURE, scan->disk_bytes, err);
+        r = prune(s, scan, err);
+    r = copy_kind = r < 0 ? r
+                          : order(s, ORDER_MEASURE,
+                                  is_small_rest(s, scan) ? scan->changed_data_bytes : scan->disk_bytes, err);
     mode = copy_kind == COPY_HAS_LINKS ? RSYNC_REPLACE : scan->has_holes ? RSYNC_PATCH_SPARSE : RSYNC_PATCH;
     begin_ms = now_ms();
     if (r >= 0)
@@ -243,23 +269,57 @@ static int send_passes(struct sender *s, struct err *err)
         begin_ms = now_ms();
         r = send_pass(s, err);
     } while (r >= 0 && s->progress.pass < PASSES_MAX && now_ms() - begin_ms > SHORT_PASS_MS);
-    return r < 0 ? r : site_check_writers(s->site, s->data, true, 0, err);
+    return r < 0 ? r : site_check_other_writers(s->site, s->data, 0, err);
+}
+
+/* A writer that has ended by now shows in the scan. */
+static int check_unchanged(const struct sender *s, const struct scan *before, struct err *err)
+{
+    _cleanup_(scan_done) struct scan after = {.salt = s->salt};
+    const int r = site_check_writers(s->data, &before->inodes, err) ?: scan_tree(&after, s->data, err);
+
+    if (r >= 0 && after.digest != before->digest)
+        return err_set(err, -EBUSY,
+                       "it has changed although the unit was stopped: end the process that writes there");
+    return r;
+}
+
+/* Returns whether the copy is equal afterwards. The stamps are only a hint for that: an earlier pass may have
+ * missed a renamed directory. So both hosts walk their trees, at the same time. */
+static int send_small_rest(struct sender *s, const struct scan *scan, struct err *err)
+{
+    int r;
+
+    s->paths = scan->changed.text;
+    if (scan->changed.size > 0)
+        r = order(s, ORDER_LIST, scan->changed.size, err) ?: send_changes(s, scan, err);
+    else
+        r = prune(s, scan, err) ?: order(s, ORDER_RSYNC, RSYNC_TOP, err);
+    if (r >= 0)
+        r = put_order(ORDER_COMPARE, scan->metadata, err) ?: check_unchanged(s, scan, err);
+    return r < 0 ? r : get_answer(err);
+}
+
+static int send_rest(struct sender *s, struct scan *scan, struct err *err)
+{
+    int r;
+
+    if (is_small_rest(s, scan)) {
+        r = send_small_rest(s, scan, err);
+        if (r != 0)
+            return r;
+        r = complete_tree(s, err);
+    } else {
+        r = scan->changed.size > 0 ? send_tree(s, scan, true, err) : complete_tree(s, err);
+    }
+    return r < 0 ? r : check_unchanged(s, scan, err);
 }
 
 static int send_last_pass(struct sender *s, struct err *err)
 {
-    _cleanup_(scan_done) struct scan before = {.salt = s->salt}, after = {.salt = s->salt};
-    int r = find_changes(s, &before, err);
+    _cleanup_(scan_done) struct scan scan = {.salt = s->salt, .is_detailed = true};
+    int r = find_changes(s, &scan, err) ?: send_rest(s, &scan, err);
 
-    if (r >= 0)
-        r = before.changed.size > 0 ? send_tree(s, &before, true, err) : complete_tree(s, err);
-    if (r >= 0) /* A writer that has ended by now shows in the next scan. */
-        r = site_check_writers(s->site, s->data, false, 0, err);
-    if (r >= 0)
-        r = scan_tree(&after, s->data, err);
-    if (r >= 0 && after.digest != before.digest)
-        r = err_set(err, -EBUSY,
-                    "it has changed although the unit was stopped: end the process that writes there");
     if (r >= 0)
         r = order(s, ORDER_COMPLETE, 0, err);
     if (r >= 0)
@@ -315,7 +375,7 @@ static int send_site(struct sender *s, struct site *site, size_t index, sender_p
                    site->move_id, s->slot ?: "", s->slot != NULL ? "." : "", index);
     (void)snprintf(s->overwrite_path, sizeof s->overwrite_path, "%s.overwrite", s->stamps_path);
     r = order(s, site->is_private ? ORDER_OPEN_PRIVATE : ORDER_OPEN, index, err);
-    s->has_all_modes = r == OPENED_FOR_MIRROR;
+    s->has_all_modes = r > OPENED_BY_VERSION_3_1;
     if (r == OPENED_FOR_MIRROR)
         r = order(s, ORDER_VOUCH, site->is_vouched, err);
     if (r >= 0 && s->slot == NULL && site->mirror_id != 0)

@@ -16,7 +16,6 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/times.h"
-#include "fleetd/worker/move/scan.h"
 
 #define LOOKS_MAX     4u /* A short command, such as a health check, ends meanwhile. */
 #define PAUSE_US      250000
@@ -318,6 +317,17 @@ static bool on_entry(const struct scan_entry *entry, void *data)
     return look->user == 0 && (look->search->until_ms == 0 || now_ms() < look->search->until_ms);
 }
 
+static bool may_be_held(const struct look *look)
+{
+    const struct stamps *inodes = look->search->inodes;
+
+    for (size_t i = 0; i < look->count; i++)
+        if (inodes == NULL ||
+            stamps_have(inodes, scan_inode_key(look->holds[i].device, look->holds[i].inode)))
+            return true;
+    return false;
+}
+
 static int look_once(int directory, const struct users_search *search, struct err *err)
 {
     _cleanup_(look_done) struct look look = {.search = search};
@@ -327,7 +337,7 @@ static int look_once(int directory, const struct users_search *search, struct er
         return err_set(err, -EIO, "cannot examine it: %s", strerror(errno));
     if (add_processes(&look, err) < 0)
         return -EIO;
-    if (look.count == 0)
+    if (!may_be_held(&look))
         return 0;
     qsort(look.holds, look.count, sizeof *look.holds, compare);
     if (on_entry(&top, &look) && scan_walk(directory, on_entry, &look, err) < 0)

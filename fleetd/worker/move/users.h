@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetd/worker/move/scan.h"
 
 #define MOVE_SERVICE_PREFIX "fleetd-move-" /* Of the services that run the tasks of moves. */
 
@@ -20,7 +21,8 @@ struct users_search {
     /* These units still run, so their processes do not count. Nor do those that may work for them: all
      * containers, and fleet's helpers. NULL: every process counts. */
     const struct strlist *running;
-    uint64_t until_ms; /* The rest of the tree passes at this time; 0: there is no limit. */
+    uint64_t until_ms;           /* The rest of the tree passes at this time; 0: there is no limit. */
+    const struct stamps *inodes; /* Of the tree, from a scan, or NULL. They spare the walk if none is held. */
 };
 
 /* Fails with -EBUSY, and names a process and its unit, if the tree stays in use for a moment. */
