@@ -22,7 +22,7 @@ enum order_kind {
     /* The value is the size of a list (path_list.h), which follows. A full round has neither. */
     ORDER_LIST,    /* The following orders write only to these paths. */
     ORDER_DELETE,  /* Only in a listed round. */
-    ORDER_COMPARE, /* The value is a scan's 'metadata'. The answer is whether the copy has the same. */
+    ORDER_COMPARE, /* A scan's 'metadata' follows. The answer is whether the copy has the same. */
 };
 
 /* The answer to ORDER_OPEN. Version 3.1 ignores it, and knows no order from ORDER_VOUCH on. */

@@ -143,11 +143,14 @@ static int measure(const struct receiver *r, uint64_t size, struct err *err)
                                   : COPY_PLAIN;
 }
 
-static int compare_copy(const struct receiver *r, uint64_t metadata, struct err *err)
+/* The sender walks its tree meanwhile. */
+static int compare_copy(const struct receiver *r, struct err *err)
 {
-    _cleanup_(scan_done) struct scan scan = {.is_detailed = true};
+    _cleanup_(scan_done) struct scan scan = {.sums_metadata = true};
+    uint64_t metadata = 0;
+    const int result = scan_tree(&scan, r->copy, err) ?: transfer_get(&metadata, sizeof metadata, err);
 
-    return scan_tree(&scan, r->copy, err) ?: scan.metadata == metadata;
+    return result ?: scan.metadata == be64toh(metadata);
 }
 
 /* A listed round would not restore any other file. */
@@ -219,7 +222,7 @@ static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *e
     if (r->copy >= 0 && kind == ORDER_LIST && r->slot == NULL)
         return read_list(value, &r->listed, err);
     if (r->copy >= 0 && kind == ORDER_COMPARE)
-        return compare_copy(r, value, err);
+        return compare_copy(r, err);
     if (r->copy >= 0 && kind == ORDER_DELETE && r->digest != NULL)
         return delete_listed(r, value, err);
     if (r->copy >= 0 && kind == ORDER_COMPLETE)

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <sys/xattr.h>
 #include <time.h>
 
 #include <nettle/sha2.h>
@@ -25,13 +26,13 @@ static int compare(const void *a, const void *b)
     return memcmp(a, b, sizeof(uint64_t));
 }
 
-static uint64_t hash_facts(const char *salt, const char *path, const uint64_t *facts, size_t size)
+static uint64_t hash_facts(const char *salt, const char *path, const void *facts, size_t size)
 {
     struct sha256_ctx hash;
     uint64_t stamp;
 
     sha256_init(&hash);
-    sha256_update(&hash, size, (const uint8_t *)facts);
+    sha256_update(&hash, size, facts);
     sha256_update(&hash, strlen(salt) + 1, (const uint8_t *)salt);
     sha256_update(&hash, strlen(path), (const uint8_t *)path);
     sha256_digest(&hash, sizeof stamp, (uint8_t *)&stamp);
@@ -45,14 +46,32 @@ static uint64_t stamp_of(const char *salt, const char *path, const struct stat *
     return hash_facts(salt, path, facts, sizeof facts);
 }
 
-static uint64_t metadata_of(const char *path, const struct stat *st)
+/* Each host has its own labels of SELinux, and rsync's jail hides the namespace "trusted". */
+static uint64_t hash_extended_attributes(const struct scan_entry *entry)
 {
-    const uint64_t size = S_ISDIR(st->st_mode) ? 0 : st->st_size,
-                   links = S_ISDIR(st->st_mode) ? 0 : st->st_nlink;
-    const uint64_t facts[] = {size,       links,       st->st_mode,        st->st_uid,
-                              st->st_gid, st->st_rdev, st->st_mtim.tv_sec, st->st_mtim.tv_nsec};
+    static char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
+    _cleanup_(freep) char *path = xasprintf("/proc/self/fd/%d/%s", entry->directory, entry->name);
+    const ssize_t list_size = llistxattr(path, names, sizeof names);
+    uint64_t sum = 0;
 
-    return hash_facts("", path, facts, sizeof facts);
+    for (const char *name = names; name < names + MAX(list_size, 0); name += strlen(name) + 1) {
+        const ssize_t size = streq(name, "security.selinux") || str_has_prefix(name, "trusted.") ? -1 : lgetxattr(path, name, value, sizeof value);
+
+        sum += size >= 0 ? hash_facts("", name, value, (size_t)size) : 0;
+    }
+    return sum;
+}
+
+static uint64_t metadata_of(const struct scan_entry *entry)
+{
+    const struct stat *st = &entry->st;
+    const uint64_t size = S_ISDIR(st->st_mode) ? 0 : st->st_size, links = S_ISDIR(st->st_mode) ? 0 : st->st_nlink;
+    const uint64_t facts[] = {size, links, st->st_mode, st->st_uid, st->st_gid, st->st_rdev, st->st_mtim.tv_sec, st->st_mtim.tv_nsec, hash_extended_attributes(entry)};
+    char target[PATH_MAX];
+    const ssize_t length = S_ISLNK(st->st_mode) ? readlinkat(entry->directory, entry->name, target, sizeof target - 1) : 0;
+
+    target[MAX(length, 0)] = '\0';
+    return hash_facts(target, entry->path, facts, sizeof facts);
 }
 
 uint64_t scan_inode_key(uint64_t device, uint64_t inode)
@@ -122,24 +141,25 @@ uint64_t scan_disk_bytes(const struct stat *st)
 }
 
 /* Returns whether the entry has changed. */
-static bool take_stamp(struct scan *scan, const char *path, const struct stat *st)
+static bool take_stamp(struct scan *scan, const struct scan_entry *entry)
 {
+    const struct stat *st = &entry->st;
     uint64_t stamp;
 
-    if (scan->is_detailed)
-        scan->metadata += metadata_of(path, st);
+    if (scan->sums_metadata)
+        scan->metadata += metadata_of(entry);
     if (scan->salt == NULL)
         return false;
-    stamp = stamp_of(scan->salt, path, st);
+    stamp = stamp_of(scan->salt, entry->path, st);
     scan->digest += stamp;
-    if (scan->is_detailed)
+    if (scan->is_last)
         stamps_add(&scan->inodes, scan_inode_key(st->st_dev, st->st_ino));
     else if (!scan_is_recent(st, time(NULL)))
         stamps_add(&scan->stamps, stamp);
     if (stamps_have(&scan->copied, stamp))
         return false;
-    if (scan->is_detailed && S_ISDIR(st->st_mode)) {
-        strbuf_add(&scan->changed_directories, path);
+    if (scan->is_last && S_ISDIR(st->st_mode)) {
+        strbuf_add(&scan->changed_directories, entry->path);
         strbuf_add_bytes(&scan->changed_directories, "/", sizeof "/");
     }
     return true;
@@ -155,7 +175,7 @@ static bool on_entry(const struct scan_entry *entry, void *data)
     scan->count++;
     scan->disk_bytes += scan_disk_bytes(st);
     scan->has_links = scan->has_links || (!S_ISDIR(st->st_mode) && st->st_nlink > 1);
-    if (!take_stamp(scan, path, st))
+    if (!take_stamp(scan, entry))
         return true;
     scan->changed_count++;
     strbuf_add_bytes(&scan->changed, path, strlen(path) + 1);
@@ -254,11 +274,11 @@ int scan_list(int directory, const struct strlist *only, scan_visitor *visit, vo
 
 int scan_tree(struct scan *scan, int directory, struct err *err)
 {
-    struct stat top;
+    struct scan_entry top = {directory, ".", .path = "."};
     int r;
 
-    if (fstat(directory, &top) == 0)
-        (void)take_stamp(scan, ".", &top);
+    if (fstat(directory, &top.st) == 0)
+        (void)take_stamp(scan, &top);
     r = scan_list(directory, scan->only, on_entry, scan, err);
     stamps_sort(&scan->stamps);
     stamps_sort(&scan->inodes);

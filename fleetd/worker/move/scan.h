@@ -37,7 +37,8 @@ struct scan {
     const char *salt;           /* Input: stamps with another salt match nothing; NULL: it only counts. */
     struct stamps copied;       /* Input: the 'stamps' of the last pass. */
     const struct strlist *only; /* Input: as in scan_list(). */
-    bool is_detailed;           /* Input: fill the last three fields, and not 'stamps'. */
+    bool is_last; /* Input: fill 'inodes' and 'changed_directories', and not 'stamps'. */
+    bool sums_metadata; /* Input. */
 
     struct stamps stamps;  /* Without those of very recent changes, which may still be in progress. */
     uint64_t digest;       /* Of all entries. */
@@ -49,7 +50,7 @@ struct scan {
     bool has_links;              /* Some file has several names. */
 
     /* These include the top directory. */
-    uint64_t metadata;                 /* A digest of all that stat(2) shows and that a copy keeps. */
+    uint64_t metadata;                 /* A digest of all that a copy keeps, except for the contents. */
     struct stamps inodes;              /* By scan_inode_key(). */
     struct strbuf changed_directories; /* Like 'changed', with a slash behind each path. */
 };

@@ -177,7 +177,7 @@ static int send_list(struct sender *s, enum order_kind kind, const struct strbuf
 /* Whether this is a last pass in which rsync needs to see only the changes. */
 static bool is_small_rest(const struct sender *s, const struct scan *scan)
 {
-    return scan->is_detailed && s->is_lean && scan->changed_count <= scan->count / 4 &&
+    return scan->is_last && s->is_lean && scan->changed_count <= scan->count / 4 &&
            scan->changed.size <= BATCH_SIZE;
 }
 
@@ -272,12 +272,14 @@ static int send_passes(struct sender *s, struct err *err)
     return r < 0 ? r : site_check_other_writers(s->site, s->data, 0, err);
 }
 
-/* A writer that has ended by now shows in the scan. */
-static int check_unchanged(const struct sender *s, const struct scan *before, struct err *err)
+/* A writer that has ended by now shows in the scan. 'ret_metadata' may be NULL. */
+static int check_unchanged(const struct sender *s, const struct scan *before, uint64_t *ret_metadata, struct err *err)
 {
-    _cleanup_(scan_done) struct scan after = {.salt = s->salt};
+    _cleanup_(scan_done) struct scan after = {.salt = s->salt, .sums_metadata = ret_metadata != NULL};
     const int r = site_check_writers(s->data, &before->inodes, err) ?: scan_tree(&after, s->data, err);
 
+    if (ret_metadata != NULL)
+        *ret_metadata = after.metadata;
     if (r >= 0 && after.digest != before->digest)
         return err_set(err, -EBUSY,
                        "it has changed although the unit was stopped: end the process that writes there");
@@ -288,6 +290,7 @@ static int check_unchanged(const struct sender *s, const struct scan *before, st
  * missed a renamed directory. So both hosts walk their trees, at the same time. */
 static int send_small_rest(struct sender *s, const struct scan *scan, struct err *err)
 {
+    uint64_t metadata = 0;
     int r;
 
     s->paths = scan->changed.text;
@@ -296,7 +299,9 @@ static int send_small_rest(struct sender *s, const struct scan *scan, struct err
     else
         r = prune(s, scan, err) ?: order(s, ORDER_RSYNC, RSYNC_TOP, err);
     if (r >= 0)
-        r = put_order(ORDER_COMPARE, scan->metadata, err) ?: check_unchanged(s, scan, err);
+        r = put_order(ORDER_COMPARE, 0, err) ?: check_unchanged(s, scan, &metadata, err);
+    if (r >= 0)
+        r = transfer_put(&(uint64_t){htobe64(metadata)}, sizeof metadata, err);
     return r < 0 ? r : get_answer(err);
 }
 
@@ -312,12 +317,12 @@ static int send_rest(struct sender *s, struct scan *scan, struct err *err)
     } else {
         r = scan->changed.size > 0 ? send_tree(s, scan, true, err) : complete_tree(s, err);
     }
-    return r < 0 ? r : check_unchanged(s, scan, err);
+    return r < 0 ? r : check_unchanged(s, scan, NULL, err);
 }
 
 static int send_last_pass(struct sender *s, struct err *err)
 {
-    _cleanup_(scan_done) struct scan scan = {.salt = s->salt, .is_detailed = true};
+    _cleanup_(scan_done) struct scan scan = {.salt = s->salt, .is_last = true};
     int r = find_changes(s, &scan, err) ?: send_rest(s, &scan, err);
 
     if (r >= 0)
