@@ -384,7 +384,7 @@ components:
         onTrial: {type: boolean, description: "The units return if one fails on the target. Absent once they are healthy there."}
         returnObstacle: {type: string, description: "For people: why the units cannot return yet."}
         undoes: {$ref: Count, description: "Of a return: the id of the move whose units have failed."}
-        remark: {type: string, description: "For people: the cause of a return, or the warning of a failover."}
+        remark: {type: string, description: "For people: the cause of a return, or the warning of a failover or a revert."}
         loss: {type: string, description: "For people: what a failover loses."}
         lossSeconds: {$ref: Count, description: "A failover loses the writes of at most this time. Absent if that is unknown."}
         status: {type: string, description: "For people."}

@@ -215,6 +215,8 @@ static int report_end(struct ctl *ctl, const json_t *move, const char *from, con
         return ctl_error("Error moving %s, whose state stays on %s: %s", unit, from, reason);
     print_line("Unit %s has its home on %s%s%s", unit, to, is_kind(move, "failover") ? ": " : "",
                ctl_api_text(move, "loss"));
+    if (is_kind(move, "revert") && ctl_api_text(move, "remark")[0] != '\0')
+        print_warning("%s", ctl_api_text(move, "remark"));
     if (is_kind(move, "failover") || is_kind(move, "revert")) {
         print_line("The old data stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
         return watch_trial(ctl, trial, from);

@@ -130,8 +130,10 @@ def test_old_data_while_the_unit_is_stopped(cluster: Cluster) -> None:
     ctl(cluster, "start", *forms)
     check_kept(cluster, home, mirror, ids)
     wait_until(lambda: "--kept=" in problem(cluster, "old-data-kept"), 30, "the warning")
-    ctl(cluster, "move", "tar", f"--kept={ids['tar']}")
+    assert "was changed" not in ctl(cluster, "move", "tar", f"--kept={ids['tar']}")
     assert "newest" in mirror.read("/var/lib/tar/rows")
+    (slots(mirror, "rename")[ids["rename"]] / "rows").write_text("damage\n")
+    ctl(cluster, "move", "rename", f"--kept={ids['rename']}", says=f"the kept copy was changed on {mirror.name}")
 
 
 @lab_test(tier="long", hosts=2, deadline_s=400)
