@@ -17,12 +17,12 @@ static bool names_addon(const json_t *unit)
     return false;
 }
 
-json_t *overview_addons(const struct overview *o)
+json_t *overview_addons(const json_t *units)
 {
     json_t *list = json_array();
     struct name_map oldest = {0};
 
-    JSON_FOREACH (unit, o->units) {
+    JSON_FOREACH (unit, units) {
         _cleanup_(requirements_freep) struct requirements *r =
             names_addon(unit) ? cluster_units_requirements(unit, NULL) : NULL;
         unsigned *version =

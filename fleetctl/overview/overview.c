@@ -334,7 +334,7 @@ static void print_notices(struct ctl *ctl)
 
 static void print_old_addons(const struct overview *o)
 {
-    _cleanup_(json_decrefp) json_t *list = overview_addons(o);
+    _cleanup_(json_decrefp) json_t *list = overview_addons(o->units);
     _cleanup_(strlist_done) struct strlist rows = {0};
 
     JSON_FOREACH (addon, list)
@@ -383,7 +383,7 @@ static void print_as_json(const struct ctl *ctl, const struct overview *o)
     json_object_set_new(json, "units", overview_count_units(o));
     json_object_set_new(json, "templates", overview_count_instances(o));
     json_object_set_new(json, "restarted", restarted_json(o));
-    json_object_set_new(json, "addOns", overview_addons(o));
+    json_object_set_new(json, "addOns", overview_addons(o->units));
     listing_print_json(ctl, json);
 }
 

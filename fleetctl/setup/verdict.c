@@ -6,6 +6,7 @@
 #include "base/times.h"
 #include "fleetctl/addons/install.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/overview/addons.h"
 #include "fleetctl/setup/run.h"
 #include "fleetctl/wait/retry.h"
 
@@ -147,6 +148,18 @@ static void summarize(const struct setup *s, const struct survey *contact)
         print_line("Traffic between units is not encrypted: fleetctl add --now mesh -E NETWORK=10.97.0.0/24");
 }
 
+static void name_outdated_addons(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *units = NULL, *addons = NULL;
+
+    if (ctl_read_all(ctl, "units", "units", false, &units, &(struct err){0}) == 0)
+        addons = overview_addons(units);
+    JSON_FOREACH (addon, addons)
+        if (ctl_api_number(addon, "version") < ctl_api_number(addon, "shippedVersion"))
+            print_line("The add-on %s is outdated: apply its directory again, with --install",
+                       ctl_api_text(addon, "name"));
+}
+
 /* No heartbeat is sent during these calls, so the locks end first. */
 static bool install_programs(struct setup *s)
 {
@@ -171,5 +184,6 @@ bool setup_verify(struct setup *s)
     if (!has_programs || contact == NULL || !check_membership(s, contact))
         return false;
     summarize(s, contact);
+    name_outdated_addons(s->ctl);
     return true;
 }

@@ -176,6 +176,9 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler);
 
 /* ---- questions; they change nothing ---- */
 
+/* The machine's host name, also if the machine was removed; its id if the name is not known. Borrowed. */
+const char *scheduler_hostname(const struct scheduler *scheduler, const char *machine_id);
+
 enum machine_state scheduler_machine_state(const struct scheduler *scheduler, const char *machine_id);
 
 /* Whether the machine was removed, and may still run units that are to run elsewhere: the scheduler waits

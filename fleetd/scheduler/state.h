@@ -285,9 +285,6 @@ struct host_list scheduler_hosts_of(const struct scheduler *scheduler, const cha
 /* A member that has not called this leader yet; NULL: there is none. */
 const struct host *scheduler_first_expected(const struct scheduler *scheduler);
 
-/* The machine's host name, also if the machine was removed; its id if the name is not known. Borrowed. */
-const char *scheduler_hostname(const struct scheduler *scheduler, const char *machine_id);
-
 /* Why units that fit elsewhere leave the machine: "is being drained", "is being rebooted", "is shutting
  * down"; NULL: they stay. */
 const char *scheduler_drain_cause(const struct scheduler *scheduler, const struct registry_machine *machine);

@@ -292,9 +292,11 @@ def test_an_upgrade_from_3_1_0_disturbs_nothing(lab: Lab) -> None:
     give_tarball(lab, "old", previous_tarball())
     laptop(lab, f"{SETUP} --package=old.tar.gz")
     deploy(lab, "old/bin/fleetctl --tunnel=root@node1")
+    lab.node4.write(f"{HOME}/alerts.service", "[Service]\nExecStart=/bin/true\n[X-Fleet]\nAddOn=alerts 1\n")
+    laptop(lab, "old/bin/fleetctl --tunnel=root@node1 submit alerts.service")
     [leader] = [member["hostname"] for member in json.loads(laptop(lab, "fleetctl list-members -o json")) if member["leader"]]
     with undisturbed(lab):
         said = laptop(lab, "fleetctl setup")
-    assert re.findall(r"(\w+): runs fleet", said)[2:] == [leader], said
+    assert re.findall(r"(\w+): runs fleet", said)[2:] == [leader] and "The add-on alerts is outdated" in said, said
     assert "3.1.0" not in laptop(lab, "fleetctl list-machines --fields=version")
     assert "below the cluster's feature level" in laptop(lab, "fleetctl setup --package=old.tar.gz", status=1)

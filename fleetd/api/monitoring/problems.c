@@ -49,8 +49,7 @@ static json_t *problem_json(const struct problem *problem, const char *hostname)
 static void add_problem(const struct api_request *request, const struct problem *problem,
                         struct problem_list *list)
 {
-    const struct registry_machine *machine = registry_machine(api_registry(request), problem->machine_id);
-    json_t *json = problem_json(problem, machine != NULL ? machine->hostname : problem->machine_id);
+    json_t *json = problem_json(problem, scheduler_hostname(api_scheduler(request), problem->machine_id));
     _cleanup_(strlist_done) struct strlist names = {0};
 
     http_json_set_count(

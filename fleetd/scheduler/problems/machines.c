@@ -58,7 +58,7 @@ static void find_silence(const struct scheduler *scheduler, const struct registr
     case MACHINE_LOST:
         findings_add(out, PROBLEM_MACHINE_LOST, host->id,
                      xstrdup("it does not respond; start it again, or, only if it will not return, run "
-                             "fleetctl remove-machine"))
+                             "fleetctl remove-machine, or replace it with fleetctl setup --replace"))
             ->since_wall_ms = machine->lost ? machine->lost_wall_ms : 0;
         break;
     }
