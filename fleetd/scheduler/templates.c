@@ -10,8 +10,8 @@
 static void add_direct(const struct scheduler *scheduler, const struct registry_unit *unit,
                        struct strlist *ret)
 {
-    for (size_t i = 0; i < unit->instances.count; i++) {
-        const char *instance = unit->instances.items[i];
+    for (size_t i = 0; i < registry_extras(unit)->instances.count; i++) {
+        const char *instance = registry_extras(unit)->instances.items[i];
         _cleanup_(freep) char *template = instances_template(instance);
         const struct registry_unit *stored = registry_unit(scheduler->registry, instance);
         /* Units on other machines may name a timer's instance, too. */

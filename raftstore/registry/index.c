@@ -206,8 +206,8 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
         add_key(to, INDEX_NAMING, unit->timer);
     if (r->timer_starts != NULL)
         add_key(to, INDEX_NAMING, r->timer_starts);
-    for (size_t i = 0; i < unit->instances.count; i++) {
-        _cleanup_(freep) char *template = instances_template(unit->instances.items[i]);
+    for (size_t i = 0; i < registry_extras(unit)->instances.count; i++) {
+        _cleanup_(freep) char *template = instances_template(registry_extras(unit)->instances.items[i]);
 
         add_key(to, INDEX_WITH_INSTANCES, template);
     }

@@ -35,10 +35,9 @@ static void record_timer(struct registry *registry, const Fleet__TimerRun *messa
     struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, message->unit);
     const struct registry_timer run = {message->planned_wall_ms, message->triggered_wall_ms};
 
-    if (unit == NULL || !registry_timer_is_new(&unit->runs, &run))
+    if (unit == NULL || !registry_timer_is_new(unit, &run))
         return;
-    unit->runs.timer_before = unit->runs.timer;
-    unit->runs.timer = run;
+    registry_timer_set(unit, run);
     strlist_add(&registry->changes.units, unit->name);
 }
 

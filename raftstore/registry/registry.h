@@ -73,11 +73,20 @@ struct registry_replicas {
     uint32_t number_count, number_capacity;
 };
 
+/* The fields that few units need. They are allocated at their first change. */
+struct registry_extras {
+    struct strlist instances;   /* The instances that systemd makes for this unit (units/instances.h). */
+    struct strlist served_urls; /* Those that its newest unit file has served (sites.h). */
+    /* Of a timer: its last run, and the one before. If 'timer_before' is newer, the timer has forgotten it.
+     */
+    struct registry_timer timer, timer_before;
+};
+
 struct registry_unit {
     char *name;
     const struct registry_content *content;
     struct requirements *requirements;
-    struct strlist instances; /* The instances that systemd makes for this unit (units/instances.h). */
+    struct registry_extras *extras; /* Read it by registry_extras(). */
     enum unit_state desired;
     char target[MACHINE_ID_SIZE]; /* The machine on which the unit is placed; "": none. */
     /* The unit was a global unit before, so every machine may have a previous copy. */
@@ -100,7 +109,9 @@ struct registry_unit {
     uint32_t record_slot;
     /* The ports of 'requirements' that have served, or that take over from such ones (units/port_set.h). */
     uint32_t served_ports;
-    struct strlist served_urls; /* Those that its newest unit file has served (sites.h). */
+    uint32_t revision_count;
+    /* The newest one last. Replicas have none, but their template has. */
+    struct registry_revision *revisions;
     /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
      * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
     struct registry_copies copies;
@@ -126,14 +137,15 @@ struct registry_unit {
     char *timer, *timer_rules;
     uint64_t set;    /* Identifies its application (applications.h); 0: none. */
     char *directory; /* The name of that application's directory; NULL: unknown. */
-    /* The newest one last. Replicas have none, but their template has. */
-    struct registry_revision *revisions;
-    uint32_t revision_count, revision_capacity;
     struct registry_unit *rollout_prev, *rollout_next; /* The next unit with a rollout. */
     struct registry_listings listings;
     struct registry_unit *opened_prev, *opened_next; /* The next unit whose record is renewed. */
     NAME_LIST_HANDLE(struct registry_unit) hh;
 };
+
+/* Never NULL. The second one is for the registry itself. */
+const struct registry_extras *registry_extras(const struct registry_unit *unit);
+struct registry_extras *registry_change_extras(struct registry_unit *unit);
 
 struct registry_label {
     char *key, *value;

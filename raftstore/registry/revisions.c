@@ -323,7 +323,7 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
 {
     struct registry_revision *revision;
 
-    GROW(unit->revisions, unit->revision_capacity, unit->revision_count + 1);
+    unit->revisions = xrealloc(unit->revisions, (unit->revision_count + 1) * sizeof *unit->revisions);
     revision = &unit->revisions[unit->revision_count++];
     *revision = *what;
     copy_texts(revision, what->user, what->message, what->reason);

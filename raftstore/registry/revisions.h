@@ -45,16 +45,17 @@ struct registry_revision {
     unsigned file_replicas; /* As in struct registry_replicas. */
     const struct registry_content *content;
     enum rollout_state state;
-    bool healthy;     /* All instances were healthy with this content: a rollback may bring it back. */
-    bool back;        /* It brings an earlier content back. */
-    bool at_once;     /* All instances got the content at once, and the rollout only watches them. */
-    bool deferred;    /* The unit keeps its content until the first step, which waits for its jobs. */
-    bool unfinished;  /* It is DONE, but for instances on machines that do not answer. */
-    bool canary;      /* The rollout pauses after the first instances, unless it was resumed. */
-    bool resumed;     /* A user has resumed the rollout. */
-    bool retried;     /* A repeated "apply" has continued the rollout after a fault. */
-    uint64_t since;   /* The registry's version when the rollout began, or was resumed or retried. */
-    uint64_t restart; /* A rollout of a restart: the registry's version when it began; 0: it is none. */
+    bool healthy;          /* All instances were healthy with this content: a rollback may bring it back. */
+    bool back;             /* It brings an earlier content back. */
+    bool at_once;          /* All instances got the content at once, and the rollout only watches them. */
+    bool deferred;         /* The unit keeps its content until the first step, which waits for its jobs. */
+    bool unfinished;       /* It is DONE, but for instances on machines that do not answer. */
+    bool canary;           /* The rollout pauses after the first instances, unless it was resumed. */
+    bool resumed;          /* A user has resumed the rollout. */
+    bool retried;          /* A repeated "apply" has continued the rollout after a fault. */
+    bool paused_for_ports; /* Its failed instances lack a port. The leader continues it. */
+    uint64_t since;        /* The registry's version when the rollout began, or was resumed or retried. */
+    uint64_t restart;      /* A rollout of a restart: the registry's version when it began; 0: it is none. */
     uint64_t wall_ms, changed_wall_ms; /* When it was stored, and when its state has changed. */
     /* The three texts share one allocation, which 'user' owns. */
     char *user, *message;  /* Who stored it, and why; "": unknown. */
@@ -68,7 +69,6 @@ struct registry_revision {
     /* The registry's version when the rollout paused for its Needs=; 0: it has not. The leader continues it.
      */
     uint64_t paused_for_needs;
-    bool paused_for_ports; /* Its failed instances lack a port. The leader continues it, too. */
 };
 
 /* A pause by a user, or after the canary step, is no fault. */

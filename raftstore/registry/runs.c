@@ -106,27 +106,27 @@ static struct registry_run *find_known(struct registry_runs *runs, const struct 
     return NULL;
 }
 
-bool registry_timer_is_new(const struct registry_runs *runs, const struct registry_timer *run)
+bool registry_timer_is_new(const struct registry_unit *unit, const struct registry_timer *run)
 {
-    const struct registry_timer *before = &runs->timer_before;
+    const struct registry_timer *before = &registry_extras(unit)->timer_before;
 
-    return run->planned_wall_ms > runs->timer.planned_wall_ms &&
+    return run->planned_wall_ms > registry_extras(unit)->timer.planned_wall_ms &&
            (run->planned_wall_ms != before->planned_wall_ms ||
             run->triggered_wall_ms != before->triggered_wall_ms);
 }
 
-/* The timer goes on from 'from'. Its last run is kept, so that a late report of it is not taken for a new
- * one. */
-static void forget_last_run(struct registry_runs *runs, struct registry_timer from)
+void registry_timer_set(struct registry_unit *unit, struct registry_timer run)
 {
-    runs->timer_before = runs->timer;
-    runs->timer = from;
+    struct registry_extras *extras = registry_change_extras(unit);
+
+    extras->timer_before = extras->timer;
+    extras->timer = run;
 }
 
-void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms)
+void registry_timer_start(struct registry_unit *unit, uint64_t wall_ms)
 {
-    if (runs->timer.planned_wall_ms > wall_ms + TIMER_AHEAD_MS)
-        forget_last_run(runs, (struct registry_timer){.triggered_wall_ms = wall_ms});
+    if (registry_extras(unit)->timer.planned_wall_ms > wall_ms + TIMER_AHEAD_MS)
+        registry_timer_set(unit, (struct registry_timer){.triggered_wall_ms = wall_ms});
 }
 
 void registry_timer_change(const struct registry *registry, struct registry_unit *unit,
@@ -158,11 +158,11 @@ static void interrupt_timer(struct registry *registry, struct registry_unit *tim
     const char *starts = timer->requirements->timer_starts;
     struct registry_unit *job =
         starts != NULL ? (struct registry_unit *)registry_unit(registry, starts) : NULL;
-    const struct registry_timer last = timer->runs.timer;
+    const struct registry_timer last = registry_extras(timer)->timer;
 
-    if (last.planned_wall_ms <= timer->runs.timer_before.planned_wall_ms)
+    if (last.planned_wall_ms <= registry_extras(timer)->timer_before.planned_wall_ms)
         return;
-    forget_last_run(&timer->runs, timer->runs.timer_before);
+    registry_timer_set(timer, registry_extras(timer)->timer_before);
     if (job == NULL || has_run_since(job, timer->target, last.triggered_wall_ms))
         return;
     run->hash = (char *)job->content->hash;

@@ -68,9 +68,6 @@ struct registry_runs {
     uint64_t stop;
     unsigned failures;            /* The runs of this launch that have failed. */
     uint64_t first_start_wall_ms; /* For ExpireSec=; 0: it was never started. */
-    /* Of a timer: its last run, and the one before. If 'timer_before' is newer, the timer has forgotten it.
-     */
-    struct registry_timer timer, timer_before;
     /* Of a timer: when its OnCalendar= was last changed; 0: never. Earlier times are no missed runs. */
     uint64_t calendar_wall_ms;
 };
@@ -78,7 +75,10 @@ struct registry_runs {
 const char *run_result_to_string(enum run_result result); /* "succeeded"; "" for RUN_NONE. */
 
 /* Whether a timer's run, which a machine reports, is newer than the last one, and was not forgotten. */
-bool registry_timer_is_new(const struct registry_runs *runs, const struct registry_timer *run);
+bool registry_timer_is_new(const struct registry_unit *unit, const struct registry_timer *run);
+/* The timer goes on from 'run'. Its last run is kept, so that a late report of it is not taken for a new one.
+ */
+void registry_timer_set(struct registry_unit *unit, struct registry_timer run);
 
 /* NULL: there is none. */
 const struct registry_run *registry_last_run(const struct registry_unit *unit);

@@ -88,8 +88,8 @@ void registry_sites_record(struct registry *registry, struct registry_unit *unit
             continue;
         store(registry, place, unit->name, message->hash)->schemes |= 1u << rules->urls[i].is_https;
         if (streq(message->hash, registry_wanted_content(unit)->hash) &&
-            !strlist_has(&unit->served_urls, text))
-            strlist_add(&unit->served_urls, text);
+            !strlist_has(&registry_extras(unit)->served_urls, text))
+            strlist_add(&registry_change_extras(unit)->served_urls, text);
     }
     if (name_map_count(&registry->sites) > SITES_MAX)
         forget_longest_dropped(registry);
@@ -133,7 +133,8 @@ void registry_sites_note_change(struct registry *registry, struct registry_unit 
 
     if (next == last)
         return;
-    strlist_done(&unit->served_urls);
+    if (unit->extras != NULL)
+        strlist_done(&unit->extras->served_urls);
     if (may_publish(last))
         drop(registry, unit->name, &registry_requirements(unit, last)->publish);
     if (may_publish(next))

@@ -469,7 +469,7 @@ void registry_sites_clear(struct registry *registry);
 void registry_run_interrupt(struct registry *registry, const Fleet__Placement *placement);
 /* A user starts the timer. If its last run is ahead of the leader's clock by more than TIMER_AHEAD_MS, it was
  * by a wrong clock, and is forgotten. Otherwise every machine would wait until then. */
-void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms);
+void registry_timer_start(struct registry_unit *unit, uint64_t wall_ms);
 /* The unit is about to get this unit file. Records the time if it is a timer with another OnCalendar=. */
 void registry_timer_change(const struct registry *registry, struct registry_unit *unit,
                            const struct registry_content *content);

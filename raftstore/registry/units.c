@@ -34,14 +34,39 @@ static void replace_rules(struct unit_file *file, const char *text)
         unit_file_add(file, XFLEET_SECTION, option->name, option->value);
 }
 
+const struct registry_extras *registry_extras(const struct registry_unit *unit)
+{
+    static const struct registry_extras none;
+
+    return unit->extras ?: &none;
+}
+
+struct registry_extras *registry_change_extras(struct registry_unit *unit)
+{
+    if (unit->extras == NULL)
+        unit->extras = NEW0(struct registry_extras);
+    return unit->extras;
+}
+
+static void extras_free(struct registry_extras *extras)
+{
+    if (extras == NULL)
+        return;
+    strlist_done(&extras->instances);
+    strlist_done(&extras->served_urls);
+    free(extras);
+}
+
 static void unit_read_content(struct registry *registry, struct registry_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     const bool follows_timer = unit->timer != NULL && unit->timer_rules[0] != '\0';
     const bool is_as_stored = !follows_timer && !unit->has_tied_lease;
+    struct strlist instances = {0};
 
     registry->has_new_files = true;
-    strlist_done(&unit->instances);
+    if (unit->extras != NULL)
+        strlist_done(&unit->extras->instances);
     requirements_free(unit->requirements);
     unit->requirements = is_as_stored ? registry_content_shared(unit->content, unit->name) : NULL;
     if (unit->requirements != NULL)
@@ -54,7 +79,9 @@ static void unit_read_content(struct registry *registry, struct registry_unit *u
     unit->requirements = is_as_stored && instances_are_alike(file, unit->name)
                              ? registry_content_requirements(unit->content, unit->name)
                              : requirements_new(file, unit->name);
-    instances_find(file, unit->name, &unit->instances);
+    instances_find(file, unit->name, &instances);
+    if (instances.items != NULL)
+        registry_change_extras(unit)->instances = instances;
 }
 
 struct registry_unit *registry_unit_add(struct registry *registry, const char *name,
@@ -87,9 +114,8 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     registry_revisions_clear(registry, unit);
     registry_content_put(registry, unit->content);
     requirements_free(unit->requirements);
-    strlist_done(&unit->instances);
     registry_copies_clear(registry, unit);
-    strlist_done(&unit->served_urls);
+    extras_free(unit->extras);
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     shared_texts_release(unit->reason);
@@ -377,7 +403,7 @@ static void unit_launch(struct registry *registry, struct registry_unit *unit)
     if (unit->desired != UNIT_STATE_LAUNCHED)
         return;
     unit->runs.launch = registry->version;
-    registry_timer_start(&unit->runs, registry->wall_ms);
+    registry_timer_start(unit, registry->wall_ms);
     unit->runs.failures = 0;
     if (unit->runs.first_start_wall_ms == 0)
         unit->runs.first_start_wall_ms = registry->wall_ms;

@@ -148,13 +148,13 @@ static void check_timer(const struct registry_unit *timer)
     const struct sim_unit *there = host != NULL ? sim_systemd_unit(host, timer->name) : NULL;
     const uint64_t now = wall_ms();
 
-    if (timer->runs.timer.planned_wall_ms > now)
+    if (registry_extras(timer)->timer.planned_wall_ms > now)
         sim_fail("law 19: the registry has a run of %s in the future", timer->name);
     if (!is_settled())
         return;
     if (there == NULL || there->elapsed_wall_ms + TIMER_MS < now)
         sim_fail("law 19: %s has not elapsed in time", timer->name);
-    if (timer->runs.timer.planned_wall_ms + 2 * (uint64_t)TIMER_MS < now)
+    if (registry_extras(timer)->timer.planned_wall_ms + 2 * (uint64_t)TIMER_MS < now)
         sim_fail("law 19: the registry does not have the last run of %s", timer->name);
 }
 

@@ -121,7 +121,7 @@ static bool is_recorded(const struct registry *registry, const struct registry_u
     _cleanup_(freep) char *text = published_url_text(url);
 
     return registry_site(registry, unit, url) != NULL &&
-           (strlist_has(&unit->served_urls, text) ||
+           (strlist_has(&registry_extras(unit)->served_urls, text) ||
             !streq(responding_hash(unit), registry_wanted_content(unit)->hash));
 }
 

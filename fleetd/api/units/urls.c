@@ -149,7 +149,7 @@ static void set_expectations(json_t *json, const struct api_request *request,
         const struct registry_site *site = registry_site(api_registry(request), unit, &rules->urls[i]);
         _cleanup_(freep) char *url = published_url_text(&rules->urls[i]);
 
-        if (site != NULL && !strlist_has(&unit->served_urls, url))
+        if (site != NULL && !strlist_has(&registry_extras(unit)->served_urls, url))
             json_array_append_new(expected, expected_json(api_registry(request), unit, url, site));
     }
     json_object_set_new(json, "expected", expected);

@@ -293,8 +293,8 @@ static void find_forgotten_of_timer(struct scheduler *scheduler, struct host *ho
     const struct scheduler_report *report = job != NULL ? host_report(host, job->name) : NULL;
     struct registry_run run = {
         .result = RUN_INTERRUPTED,
-        .begin_wall_ms = timer->runs.timer.triggered_wall_ms,
-        .planned_wall_ms = timer->runs.timer.planned_wall_ms,
+        .begin_wall_ms = registry_extras(timer)->timer.triggered_wall_ms,
+        .planned_wall_ms = registry_extras(timer)->timer.planned_wall_ms,
         .reason = (char *)"its machine went down",
     };
 

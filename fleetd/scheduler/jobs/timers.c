@@ -13,13 +13,14 @@
 #define TIMERS_PER_COMMAND_MAX 1000u
 
 /* A new fleetd that is told to remove a timer cannot tell a run from the time in the stamp file. */
-static bool is_stamp(const struct registry_runs *runs, const struct registry_timer *run)
+static bool is_stamp(const struct registry_unit *unit, const struct registry_timer *run)
 {
     const uint64_t ms = run->triggered_wall_ms;
 
     return ms == run->planned_wall_ms &&
-           (ms == runs->timer.triggered_wall_ms || ms == runs->timer_before.triggered_wall_ms ||
-            ms == runs->first_start_wall_ms || ms == runs->calendar_wall_ms);
+           (ms == registry_extras(unit)->timer.triggered_wall_ms ||
+            ms == registry_extras(unit)->timer_before.triggered_wall_ms ||
+            ms == unit->runs.first_start_wall_ms || ms == unit->runs.calendar_wall_ms);
 }
 
 void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report)
@@ -32,7 +33,7 @@ void scheduler_take_timer(struct scheduler *scheduler, const struct checked_repo
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
     run = (struct registry_timer){message->planned_wall_ms, message->triggered_wall_ms};
-    if (!registry_timer_is_new(&unit->runs, &run) || is_stamp(&unit->runs, &run))
+    if (!registry_timer_is_new(unit, &run) || is_stamp(unit, &run))
         return;
     open = NAME_MAP_ENSURE(&scheduler->jobs->open_timers, unit->name, struct registry_timer);
     if (run.planned_wall_ms > open->planned_wall_ms)
@@ -56,7 +57,7 @@ void scheduler_end_timers(struct scheduler *scheduler)
     NAME_MAP_FOREACH (struct registry_timer, open, &scheduler->jobs->open_timers) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(open));
 
-        if (unit == NULL || !registry_timer_is_new(&unit->runs, open))
+        if (unit == NULL || !registry_timer_is_new(unit, open))
             name_map_remove(&scheduler->jobs->open_timers, open);
     }
 }
@@ -104,7 +105,7 @@ static const struct registry_unit *started_job(const struct scheduler *scheduler
                                                const struct registry_unit *timer)
 {
     if (timer->requirements->global || timer->desired != UNIT_STATE_LAUNCHED ||
-        timer->runs.timer.planned_wall_ms <= timer->runs.timer_before.planned_wall_ms)
+        registry_extras(timer)->timer.planned_wall_ms <= registry_extras(timer)->timer_before.planned_wall_ms)
         return NULL;
     return job_of(scheduler->registry, timer);
 }
@@ -112,7 +113,8 @@ static const struct registry_unit *started_job(const struct scheduler *scheduler
 bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const struct registry_unit *timer)
 {
     const struct registry_unit *job = started_job(scheduler, timer);
-    const struct registry_run *run = job != NULL ? run_of_trigger(scheduler, job, &timer->runs.timer) : NULL;
+    const struct registry_run *run =
+        job != NULL ? run_of_trigger(scheduler, job, &registry_extras(timer)->timer) : NULL;
 
     return job != NULL && (run == NULL || run->result == RUN_INTERRUPTED);
 }
@@ -121,7 +123,7 @@ bool scheduler_timer_lacks_run(const struct scheduler *scheduler, const struct r
 {
     const struct registry_unit *job = started_job(scheduler, timer);
 
-    return job != NULL && run_of_trigger(scheduler, job, &timer->runs.timer) == NULL &&
+    return job != NULL && run_of_trigger(scheduler, job, &registry_extras(timer)->timer) == NULL &&
            !scheduler_is_at_work(scheduler, job);
 }
 
@@ -129,12 +131,12 @@ bool scheduler_timer_lacks_run(const struct scheduler *scheduler, const struct r
  * run far in the future was forgotten because of a wrong clock. */
 static bool has_ended_after_all(const struct scheduler *scheduler, const struct registry_unit *timer)
 {
-    const struct registry_timer *forgotten = &timer->runs.timer_before;
+    const struct registry_timer *forgotten = &registry_extras(timer)->timer_before;
     const struct registry_unit *job = job_of(scheduler->registry, timer);
     const uint64_t wall_ms = scheduler_wall_ms(scheduler);
     const struct registry_run *run;
 
-    if (job == NULL || forgotten->planned_wall_ms <= timer->runs.timer.planned_wall_ms ||
+    if (job == NULL || forgotten->planned_wall_ms <= registry_extras(timer)->timer.planned_wall_ms ||
         forgotten->planned_wall_ms > wall_ms + TIMER_AHEAD_MS)
         return false;
     run = run_of_trigger(scheduler, job, forgotten);
@@ -144,13 +146,13 @@ static bool has_ended_after_all(const struct scheduler *scheduler, const struct 
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_timer *open = name_map_get(&scheduler->jobs->open_timers, unit->name);
-    struct registry_timer run = unit->runs.timer;
+    struct registry_timer run = registry_extras(unit)->timer;
 
     if (!str_has_suffix(unit->name, ".timer") || unit->requirements->global)
         return (struct registry_timer){0};
     if (has_ended_after_all(scheduler, unit))
-        run = unit->runs.timer_before;
-    if (open != NULL && registry_timer_is_new(&unit->runs, open))
+        run = registry_extras(unit)->timer_before;
+    if (open != NULL && registry_timer_is_new(unit, open))
         run = *open;
     if (run.triggered_wall_ms == 0) /* It has never run. */
         run.triggered_wall_ms = unit->runs.first_start_wall_ms;

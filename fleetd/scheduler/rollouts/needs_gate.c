@@ -60,13 +60,13 @@ static void add_activated(struct search *search, const struct registry_unit *tem
     const struct registry_unit *user;
 
     REGISTRY_FOREACH (user, search->scheduler->registry, INDEX_WITH_INSTANCES, template->name)
-        for (size_t i = 0; i < user->instances.count; i++) {
-            _cleanup_(freep) char *name = instances_template(user->instances.items[i]);
+        for (size_t i = 0; i < registry_extras(user)->instances.count; i++) {
+            _cleanup_(freep) char *name = instances_template(registry_extras(user)->instances.items[i]);
 
             if (streq(name, template->name) &&
                 (!unit_name_is_template(user->name) ||
                  !registry_requirements(template, registry_wanted_content(template))->dependencies.vary) &&
-                !add_revision(search, registry_rollout(template), user->instances.items[i]))
+                !add_revision(search, registry_rollout(template), registry_extras(user)->instances.items[i]))
                 return;
         }
 }

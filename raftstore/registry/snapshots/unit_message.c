@@ -127,8 +127,8 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
         fill_copies(unit, &message);
     message.anywhere = unit->was_global;
     message.reason = unit->reason;
-    message.served_urls = unit->served_urls.items;
-    message.n_served_urls = unit->served_urls.count;
+    message.served_urls = registry_extras(unit)->served_urls.items;
+    message.n_served_urls = registry_extras(unit)->served_urls.count;
     if (unit->directory != NULL)
         message.directory = unit->directory;
     if (unit->timer != NULL) {
@@ -153,8 +153,8 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
     message.run_count = unit->runs.all;
     assert(unit->runs.finished < RUN_RESULT_COUNT);
     message.finished = (Fleet__RunResult)unit->runs.finished;
-    fill_timer(&unit->runs.timer, &timer, &message.timer);
-    fill_timer(&unit->runs.timer_before, &timer_before, &message.timer_before);
+    fill_timer(&registry_extras(unit)->timer, &timer, &message.timer);
+    fill_timer(&registry_extras(unit)->timer_before, &timer_before, &message.timer_before);
     return registry_pack_record(RECORD_KIND(UNIT), &message.base, ret_size);
 }
 
@@ -228,9 +228,9 @@ static int restore_runs(struct registry_unit *unit, const Fleet__SnapshotUnit *m
     runs->finished = registry_run_result_of(message->finished);
     COPY_FIELDS(RUNS_FIELDS, runs, message);
     if (message->timer != NULL)
-        COPY_FIELDS(TIMER_FIELDS, &runs->timer, message->timer);
+        COPY_FIELDS(TIMER_FIELDS, &registry_change_extras(unit)->timer, message->timer);
     if (message->timer_before != NULL)
-        COPY_FIELDS(TIMER_FIELDS, &runs->timer_before, message->timer_before);
+        COPY_FIELDS(TIMER_FIELDS, &registry_change_extras(unit)->timer_before, message->timer_before);
     return 0;
 }
 
@@ -296,7 +296,7 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
     for (size_t i = 0; i < message->n_replica_numbers; i++)
         registry_replicas_add_number(&unit->replicas, message->replica_numbers[i]);
     for (size_t i = 0; i < message->n_served_urls; i++)
-        strlist_add(&unit->served_urls, message->served_urls[i]);
+        strlist_add(&registry_change_extras(unit)->served_urls, message->served_urls[i]);
     shared_text_set(&unit->reason, message->reason);
     if (message->directory[0] != '\0')
         registry_set_string(&unit->directory, message->directory);

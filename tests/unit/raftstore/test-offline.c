@@ -771,8 +771,9 @@ static void test_a_store_with_jobs(void **state)
 
     tick = registry_unit(log.registry, "tick.service");
     timer = registry_unit(log.registry, "tick.timer");
-    assert_int_equal(timer->runs.timer.planned_wall_ms, 1798110265000);
-    assert_true(timer->runs.timer.triggered_wall_ms >= timer->runs.timer.planned_wall_ms);
+    assert_int_equal(registry_extras(timer)->timer.planned_wall_ms, 1798110265000);
+    assert_true(registry_extras(timer)->timer.triggered_wall_ms >=
+                registry_extras(timer)->timer.planned_wall_ms);
     assert_int_equal(registry_last_run(tick)->planned_wall_ms, 1798110265000);
     assert_int_equal(tick->runs.all, 4);
 

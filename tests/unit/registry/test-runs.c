@@ -234,17 +234,17 @@ static void a_timer_forgets_an_interrupted_run(void **state)
     record_timer(registry, 2000);
     record_timer(registry, 2000);
     place(registry, TIMER, ID_B, true);
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 1000);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 1000);
     assert_int_equal(job->runs.count, 1);
     assert_int_equal(registry_last_run(job)->result, RUN_INTERRUPTED);
     assert_int_equal(registry_last_run(job)->planned_wall_ms, 2000);
     assert_string_equal(registry_last_run(job)->machine_id, ID_A);
     record_timer(registry, 2000); /* The machine is back, and reports it again. */
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 1000);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 1000);
     place(registry, TIMER, ID_A, true); /* There is nothing more to forget. */
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 1000);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 1000);
     record_timer(registry, 3000);
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 3000);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 3000);
 }
 
 /* Otherwise the timer would wait for that time on all machines. */
@@ -257,14 +257,15 @@ static void a_start_ends_the_wait_for_a_time_by_a_wrong_clock(void **state)
     record_timer(registry, 1800000); /* The clocks may differ a little. */
     change(registry, TIMER, NULL, FLEET__DESIRED_STATE__DESIRED_LOADED);
     change(registry, TIMER, NULL, LAUNCHED);
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 1800000);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 1800000);
     record_timer(registry, year);
     change(registry, TIMER, NULL, FLEET__DESIRED_STATE__DESIRED_LOADED);
     change(registry, TIMER, NULL, LAUNCHED);
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 0);
-    assert_true(unit->runs.timer.triggered_wall_ms > 0 && unit->runs.timer.triggered_wall_ms < year);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 0);
+    assert_true(registry_extras(unit)->timer.triggered_wall_ms > 0 &&
+                registry_extras(unit)->timer.triggered_wall_ms < year);
     record_timer(registry, year); /* It is running there still. */
-    assert_int_equal(unit->runs.timer.planned_wall_ms, 0);
+    assert_int_equal(registry_extras(unit)->timer.planned_wall_ms, 0);
 }
 
 /* The caller frees the result. */

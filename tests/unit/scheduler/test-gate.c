@@ -99,7 +99,7 @@ static void new_leader_hears(struct world *w, Fleet__UnitReport *report)
 
 static uint64_t last_run_of_timer(const struct world *w)
 {
-    return registry_unit(w->registry, "x.timer")->runs.timer.planned_wall_ms;
+    return registry_extras(registry_unit(w->registry, "x.timer"))->timer.planned_wall_ms;
 }
 
 /* ---- units of other machines ---- */

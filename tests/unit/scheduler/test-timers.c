@@ -22,7 +22,7 @@
 
 static uint64_t remembered(const struct world *w)
 {
-    return registry_unit(w->registry, "job.timer")->runs.timer.planned_wall_ms;
+    return registry_extras(registry_unit(w->registry, "job.timer"))->timer.planned_wall_ms;
 }
 
 /* The timer has started its job for this hour, a second late. */

@@ -181,7 +181,7 @@ bool scheduler_is_at_work(const struct scheduler *scheduler, const struct regist
 
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return unit->requirements->global ? (struct registry_timer){0} : unit->runs.timer;
+    return unit->requirements->global ? (struct registry_timer){0} : registry_extras(unit)->timer;
 }
 
 static const struct fake_status *find_status(const struct scheduler *scheduler, const char *unit)
