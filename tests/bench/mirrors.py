@@ -349,8 +349,9 @@ def move(cluster: Cluster, size_mb: int) -> bool:
 
     for host in cluster.hosts:
         mount_disk(host, "ext4", 8192, "-N", "1200000")
+        host.systemctl("restart", "fleetd")  # On a lab host, a new mount does not reach a running service.
+    cluster.wait_ready()
     apply()
-    ctl(cluster, "restart", DB)
     home, alone_s = outage_s()
     home.run(["python3", "-c", MAKE_UPLOADS, UPLOADS, "200000"], timeout=1800)
     measure("without a mirror")

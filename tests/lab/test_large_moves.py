@@ -22,7 +22,7 @@ CASES = (
     ("ln a/f b/second", "", False),
     ("", "touch -r many ../time; mv many/8 many/eight; touch -r ../time many; rm ../time", False),
     ("", "chmod 777 many/9", False),
-    ("", "setfattr -n user.a -v b many/9", False),
+    ("", "for n in $(seq 40); do setfattr -n user.$n many/9; done", False),
     ("rm link; mkdir -p link/x", "", False),
 )
 

@@ -182,12 +182,12 @@ static int copy_extended_attributes(const struct copier *c, const struct scan_en
     static char names[XATTR_LIST_MAX], wanted[XATTR_SIZE_MAX], present[XATTR_SIZE_MAX];
     _cleanup_(freep) char *from = xasprintf("/proc/self/fd/%d/%s", entry->directory, entry->name),
                           *to = xasprintf("/proc/self/fd/%d/%s", c->copy, entry->path);
-    ssize_t list_size = llistxattr(to, names, sizeof names);
+    ssize_t list_size = scan_list_attributes(to, names);
 
     for (const char *name = names; name < names + MAX(list_size, 0); name += strlen(name) + 1)
         if (is_copied_attribute(name) && lgetxattr(from, name, NULL, 0) < 0)
             (void)lremovexattr(to, name);
-    list_size = llistxattr(from, names, sizeof names);
+    list_size = scan_list_attributes(from, names);
     for (const char *name = names; name < names + MAX(list_size, 0); name += strlen(name) + 1) {
         const ssize_t size = is_copied_attribute(name) ? lgetxattr(from, name, wanted, sizeof wanted) : -1;
 

@@ -46,16 +46,26 @@ static uint64_t stamp_of(const char *salt, const char *path, const struct stat *
     return hash_facts(salt, path, facts, sizeof facts);
 }
 
+/* The kernel allocates and clears the whole size, which takes longer than a stat(2). */
+ssize_t scan_list_attributes(const char *path, char names[static XATTR_LIST_MAX])
+{
+    const ssize_t size = llistxattr(path, names, XATTR_NAME_MAX + 1);
+
+    return size < 0 && errno == ERANGE ? llistxattr(path, names, XATTR_LIST_MAX) : size;
+}
+
 /* Each host has its own labels of SELinux, and rsync's jail hides the namespace "trusted". */
 static uint64_t hash_extended_attributes(const struct scan_entry *entry)
 {
     static char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
     _cleanup_(freep) char *path = xasprintf("/proc/self/fd/%d/%s", entry->directory, entry->name);
-    const ssize_t list_size = llistxattr(path, names, sizeof names);
+    const ssize_t list_size = scan_list_attributes(path, names);
     uint64_t sum = 0;
 
     for (const char *name = names; name < names + MAX(list_size, 0); name += strlen(name) + 1) {
-        const ssize_t size = streq(name, "security.selinux") || str_has_prefix(name, "trusted.") ? -1 : lgetxattr(path, name, value, sizeof value);
+        const ssize_t size = streq(name, "security.selinux") || str_has_prefix(name, "trusted.")
+                                 ? -1
+                                 : lgetxattr(path, name, value, sizeof value);
 
         sum += size >= 0 ? hash_facts("", name, value, (size_t)size) : 0;
     }
@@ -65,10 +75,20 @@ static uint64_t hash_extended_attributes(const struct scan_entry *entry)
 static uint64_t metadata_of(const struct scan_entry *entry)
 {
     const struct stat *st = &entry->st;
-    const uint64_t size = S_ISDIR(st->st_mode) ? 0 : st->st_size, links = S_ISDIR(st->st_mode) ? 0 : st->st_nlink;
-    const uint64_t facts[] = {size, links, st->st_mode, st->st_uid, st->st_gid, st->st_rdev, st->st_mtim.tv_sec, st->st_mtim.tv_nsec, hash_extended_attributes(entry)};
+    const uint64_t size = S_ISDIR(st->st_mode) ? 0 : st->st_size,
+                   links = S_ISDIR(st->st_mode) ? 0 : st->st_nlink;
+    const uint64_t facts[] = {size,
+                              links,
+                              st->st_mode,
+                              st->st_uid,
+                              st->st_gid,
+                              st->st_rdev,
+                              st->st_mtim.tv_sec,
+                              st->st_mtim.tv_nsec,
+                              hash_extended_attributes(entry)};
     char target[PATH_MAX];
-    const ssize_t length = S_ISLNK(st->st_mode) ? readlinkat(entry->directory, entry->name, target, sizeof target - 1) : 0;
+    const ssize_t length =
+        S_ISLNK(st->st_mode) ? readlinkat(entry->directory, entry->name, target, sizeof target - 1) : 0;
 
     target[MAX(length, 0)] = '\0';
     return hash_facts(target, entry->path, facts, sizeof facts);

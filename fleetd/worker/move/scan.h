@@ -5,8 +5,10 @@
  * sets the ctime. */
 #pragma once
 
+#include <limits.h>
 #include <stdint.h>
 #include <sys/stat.h>
+#include <sys/types.h>
 
 #include "base/err.h"
 #include "base/str.h"
@@ -37,8 +39,8 @@ struct scan {
     const char *salt;           /* Input: stamps with another salt match nothing; NULL: it only counts. */
     struct stamps copied;       /* Input: the 'stamps' of the last pass. */
     const struct strlist *only; /* Input: as in scan_list(). */
-    bool is_last; /* Input: fill 'inodes' and 'changed_directories', and not 'stamps'. */
-    bool sums_metadata; /* Input. */
+    bool is_last;               /* Input: fill 'inodes' and 'changed_directories', and not 'stamps'. */
+    bool sums_metadata;         /* Input. */
 
     struct stamps stamps;  /* Without those of very recent changes, which may still be in progress. */
     uint64_t digest;       /* Of all entries. */
@@ -71,6 +73,8 @@ void scan_done(struct scan *scan);
 
 /* Whether a change of the entry may have been in progress at that time, or may get the same ctime. */
 bool scan_is_recent(const struct stat *st, time_t synced_at);
+/* Like llistxattr(2). */
+ssize_t scan_list_attributes(const char *path, char names[static XATTR_LIST_MAX]);
 uint64_t scan_inode_key(uint64_t device, uint64_t inode);
 /* The names of a file share its bytes. */
 uint64_t scan_disk_bytes(const struct stat *st);
