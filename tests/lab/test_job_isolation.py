@@ -489,6 +489,21 @@ def test_reloads_lose_no_record(cluster: Cluster) -> None:
 
 
 @lab_test(tier="long")
+def test_a_recorder_waits_for_the_socket_of_systemd(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    start_job(cluster, "patient.service", WAITS)
+    wait_runs(host, "patient")
+    with frozen(host, "fleetd"):
+        host.run(["sh", "-c", "mv /run/systemd/private /run/away; pkill -KILL -x fleet-job-done; touch /root/patient.go"])
+        try:
+            wait_until(lambda: host.run(["pgrep", "--older", "2", "-f", "job-done.*patient"]), 15, "the recorder to wait")
+        finally:
+            host.run(["mv", "/run/away", "/run/systemd/private"])
+        wait_until(partial(noted, host, "patient.service"), 10, "a record of the success")
+    check_no_second_run(cluster, host, "patient")
+
+
+@lab_test(tier="long")
 def test_short_jobs_share_a_recorder_without_fleetd(cluster: Cluster) -> None:
     """If the shared recorder dies, the job's own one runs. The test starts the jobs as a timer would."""
     host = cluster.hosts[0]

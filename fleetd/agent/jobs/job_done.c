@@ -31,6 +31,9 @@
 #define SERVICE   SYSTEMD ".Service"
 #define WORD_SIZE 32
 
+#define ATTEMPTS_MAX 100u
+#define RETRY_US     100000
+
 /* The job's properties (org.freedesktop.systemd1(5)). */
 struct job {
     char active_state[WORD_SIZE], result[WORD_SIZE];
@@ -230,6 +233,21 @@ static int record(sd_bus *bus, const char *directory, char *const *arguments, si
     return r < 0 ? r : job.queued_id != 0 || !streq(job.invocation, job.last_invocation);
 }
 
+/* systemd closes its connections and its socket when it executes itself again, as after an update. */
+static int connect_and_record(const char *directory, char *const *arguments, size_t count)
+{
+    for (unsigned attempt = 1;; attempt++) {
+        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+        int r = connect_to_systemd(&bus);
+
+        if (r >= 0)
+            r = record(bus, directory, arguments, count);
+        if (r >= 0 || sd_bus_is_open(bus) > 0 || attempt == ATTEMPTS_MAX)
+            return r;
+        usleep(RETRY_US);
+    }
+}
+
 int main(int argc, char **argv)
 {
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
@@ -242,16 +260,12 @@ int main(int argc, char **argv)
                 argv[0]);
         return 2;
     }
-    r = connect_to_systemd(&bus);
-    if (r < 0) {
-        fprintf(stderr, "cannot connect to systemd: %s\n", strerror(-r));
-        return 1;
-    }
     if (is_shared) { /* After an error, the job's own recorder tries again, and says why it fails. */
-        shared_recorder_run(bus, argv[1], record);
+        if (connect_to_systemd(&bus) >= 0)
+            shared_recorder_run(bus, argv[1], record);
         return 0;
     }
-    r = record(bus, argv[1], &argv[2], (size_t)argc - 2);
+    r = connect_and_record(argv[1], &argv[2], (size_t)argc - 2);
     if (r < 0)
         fprintf(stderr, "cannot record the result of %s in %s: %s\n", argv[2], argv[1], strerror(-r));
     return r < 0;
