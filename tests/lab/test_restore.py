@@ -395,12 +395,13 @@ def cut_dumps(cluster: Cluster) -> None:
                          ("true", "the dump of wiki has failed")):
         home.write("/var/lib/own/fault", fault)
         assert words in shell(cluster, SAVE, 1)
+        assert (after := snapshots(cluster, "--tag=database=wiki")) == before, (fault, after)
     home.write("/var/lib/own/fault", "seq 9000000; touch /var/lib/own/halfway; sleep 600")
     shell(cluster, "fleetctl start --no-block backup-data")
     wait_until(lambda: home.run(["rm", "/var/lib/own/halfway"]), 120, "half a dump")
     shell(cluster, "fleetctl stop backup-data.service")
     home.run(["rm", "/var/lib/own/fault"])
-    assert snapshots(cluster, "--tag=database=wiki") == before
+    assert (after := snapshots(cluster, "--tag=database=wiki")) == before, after
 
 
 @lab_test(tier="story", pages=["dumps.md"], topic="streams", hosts=2)
