@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import re
 from typing import Any
 
 from caller import ask
@@ -144,7 +145,7 @@ def check_metrics(w: Watched) -> None:
     rebooting = w.prometheus.query("max by (machine) (fleet_machine_reboot_required) == 1")
     assert [row["metric"]["machine"] for row in rebooting] == [w.others[0].name], rebooting
     assert w.prometheus.query("time() - fleet_backup_last_timestamp_seconds < 600")
-    assert "run-" not in fetch(w.one, "/metrics/cluster")[1].replace("run-failed", "") + fetch(w.one, "/metrics/units")[1]
+    assert "run-" not in re.sub('kind="[^"]*"', "", fetch(w.one, "/metrics/cluster")[1]) + fetch(w.one, "/metrics/units")[1]
 
 
 def check_problems_of_units_and_hosts(w: Watched) -> None:
