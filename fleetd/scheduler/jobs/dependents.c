@@ -105,6 +105,18 @@ static bool revision_has_run(const struct scheduler *scheduler, const struct reg
     return unit->has_run || (template != NULL && joins_running_replicas(scheduler, template, unit));
 }
 
+/* The revision before a deferred one counts as healthy without a proof, so its jobs may never have run. */
+static bool lacks_first_success(const struct registry *registry, const struct registry_unit *unit,
+                                const char *name)
+{
+    const struct registry_unit *job = registry_unit(registry, name);
+
+    for (size_t i = 0; job != NULL && i < job->runs.count; i++)
+        if (job->runs.items[i].result == RUN_SUCCEEDED)
+            return false;
+    return !unit->has_run && registry_is_deferred(registry_history_owner(registry, unit));
+}
+
 void scheduler_add_awaited_jobs(const struct scheduler *scheduler, const struct registry_unit *unit,
                                 struct strlist *jobs)
 {
@@ -113,10 +125,10 @@ void scheduler_add_awaited_jobs(const struct scheduler *scheduler, const struct 
     if (unit->desired != UNIT_STATE_LAUNCHED)
         return;
     scheduler_add_unfinished_jobs(scheduler, unit->name, unit->requirements, &unfinished);
-    if (unfinished.count == 0 || revision_has_run(scheduler, unit))
-        return;
     for (size_t i = 0; i < unfinished.count; i++)
-        if (!strlist_has(jobs, unfinished.items[i]))
+        if ((!revision_has_run(scheduler, unit) ||
+             lacks_first_success(scheduler->registry, unit, unfinished.items[i])) &&
+            !strlist_has(jobs, unfinished.items[i]))
             strlist_add(jobs, unfinished.items[i]);
 }
 

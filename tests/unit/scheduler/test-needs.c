@@ -819,6 +819,22 @@ static void a_deferred_revision_waits_for_its_job(void **state)
     }
 }
 
+static void a_start_beside_a_deferred_revision_needs_one_success(void **state)
+{
+    for (unsigned has_succeeded = 0; has_succeeded < 2; has_succeeded++) {
+        struct world w;
+
+        begin(&w);
+        user_submits(&w, APP, PLAIN NEEDS_JOB, FLEET__DESIRED_STATE__DESIRED_LOADED);
+        runs_job(&w, JOB(1), has_succeeded ? SUCCEEDED : FAILED);
+        runs_job(&w, JOB(2), FAILED);
+        defers(&w, PLAIN "Nice=1\n" NEEDS_JOB);
+        user_starts(&w, APP);
+        assert_int_equal(strstr(reason_of(&w, APP), "migrate") == NULL, has_succeeded);
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -856,6 +872,7 @@ int main(void)
         cmocka_unit_test(a_job_runs_beside_the_unit_that_waits_for_it),
         cmocka_unit_test(a_service_runs_beside_the_unit_that_waits_for_it),
         cmocka_unit_test(the_middle_of_a_chain_may_come_last),
+        cmocka_unit_test(a_start_beside_a_deferred_revision_needs_one_success),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
