@@ -695,6 +695,24 @@ static void status_homeless(struct scheduler_status *status, const struct schedu
     status->advice = scheduler_home_advice(scheduler, unit);
 }
 
+/* Returns the unit if its home is gone, or else such a unit that must come to its machine first; or NULL. */
+static const struct registry_unit *find_homeless(const struct scheduler *scheduler,
+                                                 const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+    _cleanup_(wait_reason_done) struct wait_reason wait = {0};
+
+    if (scheduler_home_is_gone(scheduler, unit))
+        return unit;
+    if (host != NULL &&
+        (unit->requirements->timer_starts != NULL || unit->requirements->machine_of.count > 0) &&
+        !host_may_have(host, unit->name))
+        wait = scheduler_wait_to_assign(scheduler, host, unit);
+    unit = wait.kind == WAIT_SERVICE || wait.kind == WAIT_PEER ? registry_unit(scheduler->registry, wait.unit)
+                                                               : NULL;
+    return unit != NULL && scheduler_home_is_gone(scheduler, unit) ? unit : NULL;
+}
+
 /* ---- global units ---- */
 
 enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -874,8 +892,8 @@ struct scheduler_status *scheduler_status_with(const struct scheduler *scheduler
         status_unwanted(status, scheduler, name, OUTCOME_INACTIVE);
     else if (unit->requirements->global)
         status_global(status, scheduler, unit, machines_max == 0);
-    else if (scheduler_home_is_gone(scheduler, unit))
-        status_homeless(status, scheduler, unit);
+    else if (find_homeless(scheduler, unit) != NULL)
+        status_homeless(status, scheduler, find_homeless(scheduler, unit));
     else if (scheduler->leads && !scheduler->placing.off && scheduler_must_fall_back(scheduler, unit))
         set_outcome(status, OUTCOME_WAITING, xstrdup("about to roll back to its old revision"));
     else if (unit->target[0] != '\0')

@@ -263,20 +263,29 @@ static const struct registry_home *preferred_home(const struct registry *registr
     return place.attracts ? place.home : NULL;
 }
 
-/* A unit stays placed on its home while that is lost or drained. One that has run apart from its data goes
- * there when its machine is lost, and prefers that home in a drain. */
+void facts_bind_lost(const struct registry *registry, const struct registry_unit *unit,
+                     struct plan_unit *facts)
+{
+    const struct data_place place = registry_data_of(registry, unit);
+
+    if (facts->bound_to != NULL || facts->pinned || !place.binds)
+        return;
+    facts->bound_to = place.home->machine_id;
+    facts->pinned = streq(facts->bound_to, unit->target);
+}
+
+/* A unit stays placed on its home while that is lost or drained. One that has run apart from its data prefers
+ * that home in a drain. */
 static void bind_to_home(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct plan_unit *facts)
 {
     const struct registry_home *home = scheduler_binding(scheduler, unit);
 
-    if (home == NULL && unit->target[0] != '\0' && !facts->pinned &&
-        scheduler_machine_state(scheduler, unit->target) == MACHINE_LOST &&
-        registry_data_of(scheduler->registry, unit).binds)
-        home = registry_data_of(scheduler->registry, unit).home;
     facts->bound_to = home != NULL ? home->machine_id : NULL;
     facts->pinned = facts->pinned || (home != NULL && streq(home->machine_id, unit->target));
-    if (home != NULL || facts->home != NULL ||
+    if (unit->target[0] != '\0' && scheduler_machine_state(scheduler, unit->target) == MACHINE_LOST)
+        facts_bind_lost(scheduler->registry, unit, facts);
+    if (facts->bound_to != NULL || facts->home != NULL ||
         (unit->target[0] != '\0' && !scheduler_is_drained(scheduler, unit)))
         return;
     home = preferred_home(scheduler->registry, unit); /* The unit goes there if its rules allow that. */

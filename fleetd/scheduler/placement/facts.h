@@ -7,6 +7,7 @@
 struct decision;
 struct host;
 struct registry_machine;
+struct registry;
 struct registry_unit;
 struct forecast;
 struct scheduler;
@@ -25,6 +26,10 @@ struct decision *scheduler_gather_facts(const struct scheduler *scheduler);
 /* The host's copy of the unit, as the unit's facts have it. */
 struct plan_copy facts_copy_on(const struct scheduler *scheduler, const struct host *host,
                                const struct registry_unit *unit);
+
+/* The unit's machine is lost. If the unit has run apart from its data, it goes to that data now. */
+void facts_bind_lost(const struct registry *registry, const struct registry_unit *unit,
+                     struct plan_unit *facts);
 
 /* These append the facts of one unit or machine to the decision, and return them until the next call. */
 struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,

@@ -105,7 +105,8 @@ static char *sticky_text(const struct scheduler *scheduler, const struct plan_un
     const struct registry_unit *stored = registry_unit(scheduler->registry, unit->name);
     const struct registry_home *home =
         scheduler_binding(scheduler, stored)
-            ?: registry_recorded_home(scheduler->registry, unit->name); /* It is empty. */
+            ?: registry_recorded_home(scheduler->registry, unit->name) /* It is empty. */
+ ?: registry_data_of(scheduler->registry, stored).home;
     const char *name = registry_home_name(scheduler->registry, home),
                *more = registry_mirror_of(scheduler->registry, home->unit) != NULL
                            ? "; drain --with-state moves it to its mirror"

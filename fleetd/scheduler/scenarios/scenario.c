@@ -7,11 +7,13 @@
 #include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/scenarios/failovers.h"
 #include "fleetd/scheduler/scenarios/outages.h"
 #include "fleetd/scheduler/scenarios/prospects.h"
+#include "raftstore/registry/homes/data.h"
 
 /* ---- the changed facts ---- */
 
@@ -91,6 +93,8 @@ static void add_unit(const struct scheduler *scheduler, const struct scenario *s
         facts.bound_to = facts.target;
         facts.pinned = true;
     }
+    if (is_lost(scenario, facts.target))
+        facts_bind_lost(scheduler->registry, unit, &facts);
     GROW(changed->units, changed->unit_capacity, changed->facts.unit_count + 1);
     changed->facts.units = changed->units;
     changed->units[changed->facts.unit_count++] = facts;
@@ -113,6 +117,7 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
         REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->name)
             if ((registry_first_previous(unit) != NULL || scheduler_would_stay_lost(scheduler, unit) ||
                  has_empty_home(scheduler->registry, unit) ||
+                 registry_data_of(scheduler->registry, unit).binds ||
                  scheduler_failures(scheduler, unit->name) != NULL) &&
                 name_set_add(&added, unit->name))
                 add_unit(scheduler, scenario, *kept_plan_unit(scheduler->planning.kept, unit->name), changed);

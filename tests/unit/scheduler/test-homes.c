@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/reboots/obstacles.h"
+#include "fleetd/scheduler/scenarios/scenario.h"
 #include "fleetd/scheduler/status.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/lost_uses.h"
@@ -1045,6 +1046,52 @@ static void test_no_automatic_rollback_to_data_that_stayed_behind(void **state)
     }
 }
 
+static void test_the_plan_sends_a_lost_reader_to_its_data(void **state)
+{
+    struct scenario scenario = {0};
+    struct scenario_outcome *outcome;
+    struct world w;
+
+    with_podman(&w);
+    raise_level(&w);
+    user_submits(&w, "copy.service", ROWS("copy", "Volume=rows:/data:ro\n[Service]\nType=oneshot\n"),
+                 LAUNCHED);
+    all_report(&w, "active");
+    user_submits(&w, DB, ROWS("db", "Volume=rows:/data\n[X-Fleet]\nMachineID=host-b\n"), LAUNCHED);
+    all_report(&w, "active");
+    advance(&w, TTL_MS);
+    assert_string_equal(placed_on(&w, "copy.service"), "a");
+    for (const char *lost = "ab"; *lost != '\0'; lost++) {
+        name_set_add(&scenario.lost, machine_of(&w, (char[]){*lost, '\0'})->id);
+        outcome = scheduler_try_scenario(w.scheduler, &scenario);
+        assert_string_equal(outcome->prospects[0].unit, "copy.service");
+        assert_string_equal(outcome->prospects[0].to, *lost == 'a' ? machine_of(&w, "b")->id : "");
+        scenario_outcome_free(outcome);
+    }
+    name_set_done(&scenario.lost);
+    world_done(&w);
+}
+
+static void test_a_timer_names_the_disputed_home_of_its_service(void **state)
+{
+    struct world w;
+    uint64_t backup;
+
+    begin(&w, STICKY);
+    backup = restore_on_a(&w);
+    joins_with_use(&w, "a", 0);
+    joins_with_use(&w, "b", 0);
+    joins_with_use(&w, "c", 0);
+    all_report(&w, "active");
+    joins_with_use(&w, "d", backup + 2);
+    user_submits(&w, "dump.service", STATEFUL "Type=oneshot\n", LOADED);
+    user_submits(&w, "dump.timer", "[Timer]\nOnCalendar=daily\n", LAUNCHED);
+    assert_string_equal(placed_on(&w, "dump.timer"), "a");
+    assert_string_equal(outcome_of(&w, "dump.timer"), "unplaced");
+    assert_reason(&w, "dump.timer", "fleetctl move " DB);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1089,6 +1136,8 @@ int main(void)
         cmocka_unit_test(test_a_clean_reopens_no_dispute),
         cmocka_unit_test(test_a_late_machine_disputes_a_home_once),
         cmocka_unit_test(test_no_automatic_rollback_to_data_that_stayed_behind),
+        cmocka_unit_test(test_the_plan_sends_a_lost_reader_to_its_data),
+        cmocka_unit_test(test_a_timer_names_the_disputed_home_of_its_service),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
