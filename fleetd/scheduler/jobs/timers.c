@@ -90,6 +90,11 @@ static const struct registry_run *run_of_trigger(const struct scheduler *schedul
 {
     const uint64_t latest_ms = scheduler_wall_ms(scheduler) + TIMER_AHEAD_MS;
 
+    /* A placement may have noted an interruption while the success was on its way into the log. */
+    for (size_t i = 0; i < job->runs.count; i++)
+        if (job->runs.items[i].result == RUN_SUCCEEDED &&
+            job->runs.items[i].planned_wall_ms == trigger->planned_wall_ms)
+            return &job->runs.items[i];
     for (size_t i = job->runs.count; i-- > 0;) {
         const struct registry_run *run = &job->runs.items[i];
 

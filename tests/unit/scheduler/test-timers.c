@@ -171,6 +171,19 @@ static uint64_t resumes_from(struct world *w)
     return scheduler_timer_run(w->scheduler, registry_unit(w->registry, "job.timer")).planned_wall_ms;
 }
 
+static void a_later_interruption_undoes_no_success(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    succeeds(&w, "a", 2);
+    ends(&w, "a", 3, FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED);
+    assert_int_equal(registry_last_run(registry_unit(w.registry, "job.service"))->result, RUN_INTERRUPTED);
+    goes_elsewhere(&w);
+    assert_int_equal(resumes_from(&w), 2 * HOUR);
+    world_done(&w);
+}
+
 static void drains(struct world *w, uint64_t wait_ms)
 {
     Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT, *list[] = {&change};
@@ -449,6 +462,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_job_is_repeated),
+        cmocka_unit_test(a_later_interruption_undoes_no_success),
         cmocka_unit_test(a_run_in_the_future_hides_no_lost_job),
         cmocka_unit_test(a_job_that_has_ended_is_not),
         cmocka_unit_test(a_service_that_is_no_job_is_not),
