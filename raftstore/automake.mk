@@ -55,6 +55,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/credentials.c raftstore/registry/credentials.h \
 	raftstore/registry/events/event_kinds.c raftstore/registry/events/event_kinds.h \
 	raftstore/registry/events/events.c raftstore/registry/events/events.h \
+	raftstore/registry/extras.c \
 	raftstore/registry/feature_level.c raftstore/registry/feature_level.h \
 	raftstore/registry/files.c raftstore/registry/files.h \
 	raftstore/registry/images/digests.c raftstore/registry/images/digests.h \

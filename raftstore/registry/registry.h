@@ -143,9 +143,10 @@ struct registry_unit {
     NAME_LIST_HANDLE(struct registry_unit) hh;
 };
 
-/* Never NULL. The second one is for the registry itself. */
+/* The first two never return NULL. The last two are for the registry itself. */
 const struct registry_extras *registry_extras(const struct registry_unit *unit);
 struct registry_extras *registry_change_extras(struct registry_unit *unit);
+void registry_extras_free(struct registry_extras *extras);
 
 struct registry_label {
     char *key, *value;

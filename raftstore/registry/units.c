@@ -34,29 +34,6 @@ static void replace_rules(struct unit_file *file, const char *text)
         unit_file_add(file, XFLEET_SECTION, option->name, option->value);
 }
 
-const struct registry_extras *registry_extras(const struct registry_unit *unit)
-{
-    static const struct registry_extras none;
-
-    return unit->extras ?: &none;
-}
-
-struct registry_extras *registry_change_extras(struct registry_unit *unit)
-{
-    if (unit->extras == NULL)
-        unit->extras = NEW0(struct registry_extras);
-    return unit->extras;
-}
-
-static void extras_free(struct registry_extras *extras)
-{
-    if (extras == NULL)
-        return;
-    strlist_done(&extras->instances);
-    strlist_done(&extras->served_urls);
-    free(extras);
-}
-
 static void unit_read_content(struct registry *registry, struct registry_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
@@ -115,7 +92,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     registry_content_put(registry, unit->content);
     requirements_free(unit->requirements);
     registry_copies_clear(registry, unit);
-    extras_free(unit->extras);
+    registry_extras_free(unit->extras);
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     shared_texts_release(unit->reason);

@@ -337,7 +337,8 @@ def move(cluster: Cluster, size_mb: int) -> bool:
         return target, float(target.read("/run/started")) - float(target.read(f"{UPLOADS}/stopped"))
 
     def apply(*options: str) -> None:
-        ctl(cluster, "apply", write(cluster, DB, "[Service]", "ExecStart=/bin/sh -c 'date +%%s.%%N >/run/started; exec sleep inf'",
+        ctl(cluster, "apply", write(cluster, DB, "[Service]",
+                                    "ExecStart=/bin/sh -c 'date +%%s.%%N >/run/started; exec sleep inf'",
                                     f"ExecStop=/bin/sh -c 'date +%%s.%%N >{UPLOADS}/stopped'", "StateDirectory=ext4/db",
                                     "[X-Fleet]", "UpdateWatchSec=1", *options))
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 
 from fleet import Cluster
-from lab import wait_until
+from lab import Host, wait_until
 from test_mirror_lists import DATA, LISTING, NAME, count_walks
 from test_moves import DB, ctl, get, hold_move, release, settle, sh, start_counter
 from testing import lab_test
@@ -29,7 +29,7 @@ CASES = (
 
 @lab_test(tier="long", hosts=2, deadline_s=400)
 def test_rsync_walks_only_if_the_copy_differs(cluster: Cluster) -> None:
-    def listing(host) -> set[str]:
+    def listing(host: Host) -> set[str]:
         return {line for line in sh(host, LISTING, DATA).splitlines() if "./count" not in line}
 
     def finish() -> None:

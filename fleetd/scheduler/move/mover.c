@@ -297,7 +297,8 @@ static void review_revert(const struct step *s)
         (is_return && !attempt_on_source(tasks_of(s), MOVE_TASK_DIGEST)))
         return;
     if (attempt->target.result.damaged != 0 && !is_return)
-        (void)err_set(&s->run->warning, -ESTALE, "the kept copy was changed on %s after its last round: check the data",
+        (void)err_set(&s->run->warning, -ESTALE,
+                      "the kept copy was changed on %s after its last round: check the data",
                       scheduler_hostname(s->scheduler, s->move->to));
     if (attempt->target.result.has_copy == 0)
         propose(s, MOVE_DISCARDING, "the kept copy is missing or incomplete");

@@ -273,7 +273,8 @@ static int send_passes(struct sender *s, struct err *err)
 }
 
 /* A writer that has ended by now shows in the scan. 'ret_metadata' may be NULL. */
-static int check_unchanged(const struct sender *s, const struct scan *before, uint64_t *ret_metadata, struct err *err)
+static int check_unchanged(const struct sender *s, const struct scan *before, uint64_t *ret_metadata,
+                           struct err *err)
 {
     _cleanup_(scan_done) struct scan after = {.salt = s->salt, .sums_metadata = ret_metadata != NULL};
     const int r = site_check_writers(s->data, &before->inodes, err) ?: scan_tree(&after, s->data, err);
