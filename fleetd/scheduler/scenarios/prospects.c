@@ -103,10 +103,10 @@ static void add_move(struct search *search, const struct plan_unit *unit, const 
 static char *sticky_text(const struct scheduler *scheduler, const struct plan_unit *unit)
 {
     const struct registry_unit *stored = registry_unit(scheduler->registry, unit->name);
-    const struct registry_home *home =
-        scheduler_binding(scheduler, stored)
-            ?: registry_recorded_home(scheduler->registry, unit->name) /* It is empty. */
- ?: registry_data_of(scheduler->registry, stored).home;
+    /* An empty home, and that of data which the unit has run apart from, bind only after a loss. */
+    const struct registry_home *after_loss = registry_recorded_home(scheduler->registry, unit->name)
+                                                 ?: registry_data_of(scheduler->registry, stored).home;
+    const struct registry_home *home = scheduler_binding(scheduler, stored) ?: after_loss;
     const char *name = registry_home_name(scheduler->registry, home),
                *more = registry_mirror_of(scheduler->registry, home->unit) != NULL
                            ? "; drain --with-state moves it to its mirror"
