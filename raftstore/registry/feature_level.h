@@ -156,6 +156,8 @@
 #define FEATURE_LEVEL_PATH_QUERIES 14u
 /* Every host lets GET /machines and GET /problems wait for a change. */
 #define FEATURE_LEVEL_LIST_WAITS 14u
+/* A kept copy outlasts each change of its unit's file. */
+#define FEATURE_LEVEL_LASTING_HANDOVERS 14u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -305,9 +305,12 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
     unit->content = content;
     unit->excused = false;
     unit->lease_deferred_at = 0;
-    registry_copies_end_handover(registry, unit); /* The previous copies have an outdated content. */
     unit->was_global = unit->was_global || unit->requirements->global;
     unit_read_content(registry, unit);
+    /* The kept copy may be the only one that works. */
+    if (registry->level < FEATURE_LEVEL_LASTING_HANDOVERS || registry_kept_copy(unit) == NULL ||
+        unit->requirements->global)
+        registry_copies_end_handover(registry, unit);
     unit->served_ports = port_set_inherit(before, unit->served_ports, unit->requirements);
     unit_update_stop_ms(unit);
     registry_unit_update_lease(registry, unit);

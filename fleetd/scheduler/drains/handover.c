@@ -194,6 +194,16 @@ bool scheduler_keeps_old_revision(const struct registry_unit *unit)
     return kept != NULL && (kept->content != unit->content || kept->generation < unit->restart);
 }
 
+bool scheduler_has_fallback(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_revision *newest;
+
+    if (!scheduler_keeps_old_revision(unit))
+        return false;
+    newest = registry_newest_revision(registry_history_owner(scheduler->registry, unit));
+    return newest != NULL && newest->state != ROLLOUT_NONE && !newest->at_once;
+}
+
 static enum rollout_state rollout_state_of(const struct scheduler *scheduler,
                                            const struct registry_unit *unit)
 {
@@ -208,7 +218,7 @@ bool scheduler_may_fall_back(const struct scheduler *scheduler, const struct reg
 {
     enum rollout_state state;
 
-    if (!scheduler_keeps_old_revision(unit) || scheduler_handover_is_done(scheduler, unit))
+    if (!scheduler_has_fallback(scheduler, unit) || scheduler_handover_is_done(scheduler, unit))
         return false;
     state = rollout_state_of(scheduler, unit);
     return state == ROLLOUT_PAUSED ||

@@ -59,6 +59,10 @@ bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct 
 
 /* Whether the registry has a kept copy that lacks the unit's revision, or its latest restart. */
 bool scheduler_keeps_old_revision(const struct registry_unit *unit);
+
+/* The same, if the new revision comes by the steps of a rollout. A change of all instances at once would be
+ * lost by a fallback, because no step repeats it. */
+bool scheduler_has_fallback(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* Whether such a copy could become the current one again, and whether it must. */
 bool scheduler_may_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit);
 bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -113,7 +113,7 @@ static void avoid_target(struct scheduler *scheduler, const struct registry_unit
     }
 }
 
-/* A unit with a kept copy of an older revision follows its UpdateOnFailure= instead. */
+/* A unit with a fallback follows its UpdateOnFailure= instead. */
 static void review_assigned(struct scheduler *scheduler, const struct registry_unit *unit,
                             struct effects *out)
 {
@@ -122,7 +122,7 @@ static void review_assigned(struct scheduler *scheduler, const struct registry_u
     if (!scheduler_cannot_prepare(scheduler, unit) ||
         scheduler_avoids(scheduler, unit, unit->target) != NULL ||
         registry_binding(scheduler->registry, unit) != NULL || unit->requirements->has_machine_id ||
-        scheduler_keeps_old_revision(unit))
+        scheduler_has_fallback(scheduler, unit))
         return;
     for (const struct failing *failing = scheduler_failures(scheduler, unit->name); failing != NULL;
          failing = failing->next)

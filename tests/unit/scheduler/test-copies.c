@@ -311,6 +311,36 @@ static void the_old_revision_moves_off_a_drained_machine(void **state)
     }
 }
 
+static void a_replaced_file_spares_the_old_copy_until_it_works(void **state)
+{
+    struct world w;
+    uint64_t generation;
+
+    paused(&w);
+    generation = item_of(machine_of(&w, "a"), UNIT)->wanted;
+    user_submits(&w, UNIT, WORSE, LAUNCHED);
+    run_for(&w, 3000);
+    assert_untouched(&w, generation);
+    assert_string_equal(outcome_of(&w, UNIT), "failed");
+    user_submits(&w, UNIT, PLAIN, LAUNCHED);
+    run_for(&w, 3000);
+    assert_int_equal(assigned_revision(&w, "a"), 0);
+    assert_int_equal(assigned_revision(&w, "b"), 4);
+    world_done(&w);
+}
+
+static void a_replaced_file_is_not_lost_by_a_fallback(void **state)
+{
+    struct world w;
+
+    paused(&w);
+    user_submits(&w, UNIT, PLAIN "[X-Fleet]\nMachineID=aaaaaaaa\n", LAUNCHED);
+    run_for(&w, 3000);
+    assert_int_equal(assigned_revision(&w, "a"), 3);
+    assert_int_equal(assigned_revision(&w, "b"), 0);
+    world_done(&w);
+}
+
 /* The move has failed everywhere while the old copy was down. */
 static void a_unit_returns_to_its_old_copy_when_that_is_active_again(void **state)
 {
@@ -978,6 +1008,8 @@ int main(void)
         cmocka_unit_test(the_old_revision_moves_off_a_lost_machine),
         cmocka_unit_test(the_old_revision_is_remembered_while_the_new_one_starts),
         cmocka_unit_test(the_old_revision_moves_off_a_drained_machine),
+        cmocka_unit_test(a_replaced_file_spares_the_old_copy_until_it_works),
+        cmocka_unit_test(a_replaced_file_is_not_lost_by_a_fallback),
         cmocka_unit_test(a_unit_returns_to_its_old_copy_when_that_is_active_again),
         cmocka_unit_test(an_old_copy_never_gets_an_earlier_generation),
         cmocka_unit_test(a_replaced_copy_is_not_started_again),
