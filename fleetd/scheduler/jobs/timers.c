@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/state.h"
 
 /* The rest comes with the next command. */
@@ -90,9 +91,9 @@ static const struct registry_run *run_of_trigger(const struct scheduler *schedul
 {
     const uint64_t latest_ms = scheduler_wall_ms(scheduler) + TIMER_AHEAD_MS;
 
-    /* A placement may have noted an interruption while the success was on its way into the log. */
+    /* A placement may have noted an interruption while the result was on its way into the log. */
     for (size_t i = 0; i < job->runs.count; i++)
-        if (job->runs.items[i].result == RUN_SUCCEEDED &&
+        if (job->runs.items[i].result != RUN_INTERRUPTED &&
             job->runs.items[i].planned_wall_ms == trigger->planned_wall_ms)
             return &job->runs.items[i];
     for (size_t i = job->runs.count; i-- > 0;) {
@@ -124,12 +125,24 @@ bool scheduler_timer_is_interrupted(const struct scheduler *scheduler, const str
     return job != NULL && (run == NULL || run->result == RUN_INTERRUPTED);
 }
 
+/* Whether a machine that the job has left is still finishing its run. */
+static bool finishes_elsewhere(const struct scheduler *scheduler, const struct registry_unit *job)
+{
+    for (const struct registry_copy *copy = registry_first_previous(job); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (scheduler_machine_state(scheduler, copy->machine_id) == MACHINE_READY &&
+            (copy_may_run(scheduler_report(scheduler, copy->machine_id, job->name)) ||
+             scheduler_has_open_run(scheduler, job->name)))
+            return true;
+    return false;
+}
+
 bool scheduler_timer_lacks_run(const struct scheduler *scheduler, const struct registry_unit *timer)
 {
     const struct registry_unit *job = started_job(scheduler, timer);
 
     return job != NULL && run_of_trigger(scheduler, job, &registry_extras(timer)->timer) == NULL &&
-           !scheduler_is_at_work(scheduler, job);
+           !scheduler_is_at_work(scheduler, job) && !finishes_elsewhere(scheduler, job);
 }
 
 /* Whether the timer has forgotten its last run to repeat it, and that run has come to its end after all. A
@@ -148,6 +161,15 @@ static bool has_ended_after_all(const struct scheduler *scheduler, const struct 
     return run != NULL && run->result != RUN_INTERRUPTED;
 }
 
+/* Whether the timer has moved on while its job was finishing a run, and that run has no result. */
+static bool has_lost_last_run(const struct scheduler *scheduler, const struct registry_unit *timer)
+{
+    return timer->placed_wall_ms >= registry_extras(timer)->timer.triggered_wall_ms &&
+           scheduler_report(scheduler, timer->target, timer->name) == NULL &&
+           scheduler_timer_lacks_run(scheduler, timer) &&
+           !scheduler_has_open_run(scheduler, timer->requirements->timer_starts);
+}
+
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_timer *open = name_map_get(&scheduler->jobs->open_timers, unit->name);
@@ -155,7 +177,7 @@ struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, con
 
     if (!str_has_suffix(unit->name, ".timer") || unit->requirements->global)
         return (struct registry_timer){0};
-    if (has_ended_after_all(scheduler, unit))
+    if (has_ended_after_all(scheduler, unit) || has_lost_last_run(scheduler, unit))
         run = registry_extras(unit)->timer_before;
     if (open != NULL && registry_timer_is_new(unit, open))
         run = *open;

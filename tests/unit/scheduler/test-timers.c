@@ -171,17 +171,21 @@ static uint64_t resumes_from(struct world *w)
     return scheduler_timer_run(w->scheduler, registry_unit(w->registry, "job.timer")).planned_wall_ms;
 }
 
-static void a_later_interruption_undoes_no_success(void **state)
+static void a_later_interruption_undoes_no_result(void **state)
 {
-    struct world w;
+    for (int fails = 0; fails <= 1; fails++) {
+        struct world w;
 
-    running(&w, JOB);
-    succeeds(&w, "a", 2);
-    ends(&w, "a", 3, FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED);
-    assert_int_equal(registry_last_run(registry_unit(w.registry, "job.service"))->result, RUN_INTERRUPTED);
-    goes_elsewhere(&w);
-    assert_int_equal(resumes_from(&w), 2 * HOUR);
-    world_done(&w);
+        running(&w, JOB);
+        ends(&w, "a", 2,
+             fails ? FLEET__RUN_RESULT__RUN_RESULT_FAILED : FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
+        ends(&w, "a", 3, FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED);
+        assert_int_equal(registry_last_run(registry_unit(w.registry, "job.service"))->result,
+                         RUN_INTERRUPTED);
+        goes_elsewhere(&w);
+        assert_int_equal(resumes_from(&w), 2 * HOUR);
+        world_done(&w);
+    }
 }
 
 static void drains(struct world *w, uint64_t wait_ms)
@@ -226,6 +230,43 @@ static void a_run_that_begins_with_a_drain_finishes_and_is_not_repeated(void **s
     assert_true(is_assigned(&w, "b", "job.timer"));
     assert_int_equal(resumes_from(&w), 2 * HOUR);
     assert_int_equal(registry_unit(w.registry, "job.service")->runs.count, 2);
+    world_done(&w);
+}
+
+/* The timer leaves "a" for "b", and its job finishes a run on "a". */
+static void moved_at_work(struct world *w)
+{
+    running(w, JOB);
+    works(w, "a", 2, 2 * (uint64_t)HOUR + 1000);
+    w->wall_ms = 2 * (uint64_t)HOUR + 1500;
+    gets_metadata(w, "b", "role", "jobs");
+    gets_metadata(w, "c", "role", "jobs");
+    user_submits(w, "job.service", JOB "MachineMetadata=role=jobs\n", LOADED);
+    assert_string_equal(placed_on(w, "job.timer"), "b");
+    lets_go(w, "a", "job.timer");
+    assert_true(is_assigned(w, "a", "job.service"));
+}
+
+static void a_second_move_interrupts_no_last_run(void **state)
+{
+    struct world w;
+
+    moved_at_work(&w);
+    gets_metadata(&w, "b", "role", "web");
+    assert_string_equal(placed_on(&w, "job.timer"), "c");
+    succeeds(&w, "a", 2);
+    assert_int_equal(resumes_from(&w), 2 * HOUR);
+    assert_int_equal(registry_unit(w.registry, "job.service")->runs.count, 2);
+    world_done(&w);
+}
+
+static void a_last_run_on_a_lost_machine_is_repeated(void **state)
+{
+    struct world w;
+
+    moved_at_work(&w);
+    goes_elsewhere(&w);
+    assert_int_equal(resumes_from(&w), HOUR);
     world_done(&w);
 }
 
@@ -462,7 +503,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_job_is_repeated),
-        cmocka_unit_test(a_later_interruption_undoes_no_success),
+        cmocka_unit_test(a_second_move_interrupts_no_last_run),
+        cmocka_unit_test(a_last_run_on_a_lost_machine_is_repeated),
+        cmocka_unit_test(a_later_interruption_undoes_no_result),
         cmocka_unit_test(a_run_in_the_future_hides_no_lost_job),
         cmocka_unit_test(a_job_that_has_ended_is_not),
         cmocka_unit_test(a_service_that_is_no_job_is_not),

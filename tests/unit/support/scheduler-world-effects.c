@@ -237,6 +237,7 @@ void applies(struct world *w, Fleet__Command *command)
     int status;
 
     command->format = COMMAND_FORMAT;
+    command->wall_ms = command->wall_ms ?: w->wall_ms;
     assert_int_equal(command_encode(command, &bytes, &size), 0);
     status = registry_apply(w->registry, bytes, size)->status;
     if (!w->unchecked)

@@ -86,6 +86,7 @@ struct world {
     struct registry *registry;
     struct scheduler *scheduler;
     uint64_t now_ms, term, sessions;
+    uint64_t wall_ms; /* Of the commands that have no time of their own. */
     struct machine machines[MACHINES_ALL];
     bool slow;           /* Messages and agents take a random time. */
     bool hashes;         /* Machines get and report the hash that each share names. */
