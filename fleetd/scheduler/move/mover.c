@@ -215,9 +215,17 @@ static bool has_rollout(const struct step *s)
     return unit != NULL;
 }
 
+static char *misfit_of(const struct step *s)
+{
+    return (s->move->undoes != 0 ? move_return_misfit : move_misfit)(s->scheduler, &s->move->group,
+                                                                     s->move->to);
+}
+
+/* A preparation waits without a limit for a credential that its machine may not get. */
 static bool is_prepared(const struct step *s)
 {
     const struct host *target = host_find(s->scheduler->hosts, s->move->to);
+    _cleanup_(freep) char *misfit = NULL;
     bool is_done = true;
 
     for (size_t i = 0; i < s->move->group.units.count; i++) {
@@ -237,6 +245,9 @@ static bool is_prepared(const struct step *s)
         if (request->state == REQUEST_FAILED)
             propose(s, MOVE_DISCARDING, s->run->doing.text);
     }
+    misfit = is_done ? NULL : misfit_of(s);
+    if (misfit != NULL)
+        propose(s, MOVE_DISCARDING, misfit);
     return is_done;
 }
 
@@ -275,8 +286,7 @@ static bool has_stopped(const struct step *s)
 /* Nothing is reserved on the target, so other units may have taken its capacity. */
 static void advance_if_fit(const struct step *s, enum move_phase phase)
 {
-    _cleanup_(freep) char *why =
-        (s->move->undoes != 0 ? move_return_misfit : move_misfit)(s->scheduler, &s->move->group, s->move->to);
+    _cleanup_(freep) char *why = misfit_of(s);
 
     if (why == NULL && phase == MOVE_STOPPING) /* A unit may have been started during the copy. */
         why = move_broken_dependency(s->scheduler->registry, &s->move->group, s->move->from);

@@ -393,7 +393,7 @@ static void test_the_mirror_of_a_lost_home_outlasts_its_options(void **state)
     assert_string_equal(records(), "mb");
 }
 
-static void test_a_unit_without_its_credential_does_not_fail_over(void **state)
+static void begin_with_removed_credential(void)
 {
     Fleet__SetCredential set = FLEET__SET_CREDENTIAL__INIT;
     Fleet__RemoveCredential removal = FLEET__REMOVE_CREDENTIAL__INIT;
@@ -409,6 +409,21 @@ static void test_a_unit_without_its_credential_does_not_fail_over(void **state)
     command.body_case = FLEET__COMMAND__BODY_REMOVE_CREDENTIAL;
     command.remove_credential = &removal;
     applies(w, &command);
+}
+
+static void test_a_move_does_not_wait_for_a_removed_credential(void **state)
+{
+    begin_with_removed_credential();
+    pass(20000);
+    user_moves(MOVE_PLAIN, "c");
+    pass(6000);
+    assert_null(registry_open_moves(w->registry));
+    assert_int_equal(home(), 'a');
+}
+
+static void test_a_unit_without_its_credential_does_not_fail_over(void **state)
+{
+    begin_with_removed_credential();
     pass(6000);
     assert_false(would_fail_over());
     loses_power(w, "a");
@@ -667,6 +682,7 @@ int main(void)
         TEST(test_the_mirror_of_a_lost_home_outlasts_its_options),
         TEST(test_a_round_that_hangs_holds_up_no_rollout),
         TEST(test_a_unit_without_its_credential_does_not_fail_over),
+        TEST(test_a_move_does_not_wait_for_a_removed_credential),
         TEST(test_a_slow_reply_does_not_bring_an_older_copy_back),
         TEST(test_a_mirror_with_a_former_directory_is_not_chosen_again),
         TEST(test_a_failover_names_other_data_on_its_mirror),
