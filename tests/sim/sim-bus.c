@@ -152,6 +152,12 @@ static void disconnect(struct bus *bus)
     bus->connection++;
 }
 
+bool sim_bus_was_away(const struct sim_host *host, uint64_t within_ms)
+{
+    return host->systemd == NULL || host->systemd->bus == NULL || host->systemd->bus->sd == NULL ||
+           (host->bus_back_ms > 0 && sim.now_ms - host->bus_back_ms < within_ms);
+}
+
 static void on_connect(void *data, bool lost)
 {
     struct bus *bus = data;

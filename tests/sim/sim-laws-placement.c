@@ -309,8 +309,10 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
     if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
     if (str_has_prefix(reason, "could not run on ") && rules->prepare.needed &&
-        (sim_host_by_id(unit->target)->disk_full || strstr(reason, "No space left") != NULL))
-        return true; /* The host could not write the service that prepares it. */
+        (sim_host_by_id(unit->target)->disk_full || strstr(reason, "No space left") != NULL ||
+         (strstr(reason, "PrepareTimeoutSec=") != NULL &&
+          sim_bus_was_away(sim_host_by_id(unit->target), prepare_timeout_ms(&rules->prepare)))))
+        return true; /* The host could not write or start the service that prepares it. */
     if (is_unprepared(unit) || leaves_with_unprepared(unit, reason, schedule))
         return true;
     return is_machine_given_up(unit, term) ||

@@ -194,13 +194,23 @@ static bool is_kept_with(const struct sim_host *host, const struct sim_unit *pro
            streq(sim_assigned(host, process->name)->began_hash, process->hash);
 }
 
+/* A kept copy has the generation that its host reports, even if a restore has undone that change. */
+static bool is_kept_by_restore(const struct history *history, const struct version *version,
+                               const struct sim_host *host)
+{
+    const struct registry_unit *unit = registry_unit(laws.truth, history->unit);
+    const struct registry_copy *kept = unit != NULL ? registry_kept_copy(unit) : NULL;
+
+    return kept != NULL && streq(kept->machine_id, host->machine_id) && version->version > unit->generation;
+}
+
 /* What the rollout of a global unit holds back has the generation before the unit's
  * (raftstore/registry/copies.h). */
 static bool is_to_run(const struct history *history, ssize_t i, const struct sim_host *host)
 {
     const struct version *version = &history->versions[i];
 
-    return sim_version_wants(version, host) ||
+    return sim_version_wants(version, host) || is_kept_by_restore(history, version, host) ||
            (sim_is_global(history->unit) && i + 1 < (ssize_t)history->count &&
             sim_version_wants(version + 1, host));
 }

@@ -254,6 +254,7 @@ bool sim_votes(const struct sim_host *host);
 
 /* ---- sim-systemd.c, sim-bus.c ---- */
 
+bool sim_bus_was_away(const struct sim_host *host, uint64_t within_ms);
 enum sim_state { SIM_INACTIVE, SIM_ACTIVATING, SIM_ACTIVE, SIM_DEACTIVATING, SIM_FAILED };
 
 struct sim_unit {
