@@ -71,6 +71,10 @@ static void tie(struct review *r, struct rollout_instance *instance)
         why = scheduler_tied_wait(r->scheduler, unit, &instance->halted);
         instance->blocked = why != NULL;
         scheduler_tied_review_followers(r->scheduler, unit, instance);
+    } else if (rollout_passes_over_failures(&r->view->policy, r->rollout->back) &&
+               (instance->state == INSTANCE_GOOD || instance->state == INSTANCE_FAILED) &&
+               (why = scheduler_tied_verdict_wait(r->scheduler, unit)) != NULL) {
+        instance->state = INSTANCE_STARTING;
     } else if (instance->state == INSTANCE_GOOD) {
         instance->state = scheduler_tied_state(r->scheduler, unit, &why);
     }

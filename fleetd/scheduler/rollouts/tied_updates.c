@@ -179,3 +179,22 @@ enum instance_state scheduler_tied_state(const struct scheduler *scheduler, cons
     }
     return INSTANCE_GOOD;
 }
+
+char *scheduler_tied_verdict_wait(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout;
+    const struct registry_unit *follower;
+    size_t next = 0;
+
+    if (!is_tied(scheduler, unit))
+        return NULL;
+    while ((follower = next_follower(scheduler, unit, &next, &rollout)) != NULL) {
+        const struct instance_watch *watch = instance_watch_find(scheduler, follower->name, "");
+
+        if (watch != NULL && rollout->state == ROLLOUT_RUNNING &&
+            !rollout_passes_over_failures(&follower->requirements->update, rollout->back) &&
+            (watch->stale || watch->state == INSTANCE_STARTING || watch->state == INSTANCE_FAILED))
+            return xasprintf("waiting for the update of the co-located unit %s", follower->name);
+    }
+    return NULL;
+}

@@ -31,3 +31,7 @@ void scheduler_tied_units(const struct scheduler *scheduler, const struct regist
  * INSTANCE_GOOD: there is none. The caller owns 'ret_why'. */
 enum instance_state scheduler_tied_state(const struct scheduler *scheduler, const struct registry_unit *unit,
                                          char **ret_why);
+
+/* A rollout that passes over failures must not outrun one that a failure would stop. Returns what the
+ * instance waits for; the caller owns it. NULL: nothing. */
+char *scheduler_tied_verdict_wait(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -645,6 +645,28 @@ static void units_on_one_machine_are_updated_together(void **state)
     world_done(&w);
 }
 
+static void a_failure_that_is_passed_over_does_not_hurry_the_other_unit(void **state)
+{
+    for (int fails = 0; fails <= 1; fails++) {
+        struct world w;
+
+        tied_units(&w);
+        user_applies_both(&w, WEB, OTHER TWO "UpdateOnFailure=continue\n", LOG,
+                          OTHER WITH_WEB "UpdateOnFailure=pause\n");
+        start_fails(&w, "a", "web@1.service");
+        advance(&w, 6000);
+        assert_false(is_new(&w, "log@2.service", LOG));
+        if (fails)
+            start_fails(&w, "a", "log@1.service");
+        else
+            reports(&w, "a", "log@1.service", "active");
+        advance(&w, 6000);
+        assert_int_equal(is_new(&w, "log@2.service", LOG), !fails);
+        assert_int_equal(newest(&w)->state, fails ? ROLLOUT_PAUSED : ROLLOUT_RUNNING);
+        world_done(&w);
+    }
+}
+
 static void a_failure_stops_both(void **state)
 {
     struct world w;
@@ -892,6 +914,7 @@ int main(void)
         cmocka_unit_test(a_rollback_makes_a_unit_global_again),
         cmocka_unit_test(units_on_one_machine_are_updated_together),
         cmocka_unit_test(a_failure_stops_both),
+        cmocka_unit_test(a_failure_that_is_passed_over_does_not_hurry_the_other_unit),
         cmocka_unit_test(a_stopped_unit_proves_nothing),
         cmocka_unit_test(a_rollback_stops_nothing_that_runs),
         cmocka_unit_test(a_flapping_instance_delays_no_end),
