@@ -281,13 +281,13 @@ static bool is_of_its_generation(const struct history *history, const struct sim
     return i >= 0 && sim_same_content(history->versions[i].hash, unit->running_hash);
 }
 
-/* A revision that differs only in [X-Fleet] leaves the process running. */
+/* A revision that differs only in [X-Fleet] leaves the process running, and systemd does not load it. */
 static bool had_other_revision(const struct sim_unit *unit)
 {
     const struct history *history = sim_history_of(unit->name);
 
     for (size_t i = 0; i < history->count; i++)
-        if (history->versions[i].version > unit->since_generation &&
+        if (history->versions[i].version >= unit->since_generation &&
             !streq(history->versions[i].hash, unit->running_hash))
             return true;
     return false;
