@@ -17,13 +17,20 @@
 #include "raftstore/registry/homes/homes.h"
 #include "units/credentials/missing.h"
 
+/* An older revision serves, because the machine could not start the assigned one. */
+static bool serves_instead(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return copy_serves(report) && copy_result(report) == JOB_RESULT_ERROR &&
+           !streq(report->hash, unit->content->hash);
+}
+
 void reboot_add_active_units(const struct scheduler *scheduler, const struct host *host, struct strlist *to)
 {
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
         if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED &&
-            copy_outcome(&entry->report, unit) == OUTCOME_ACTIVE &&
+            (copy_outcome(&entry->report, unit) == OUTCOME_ACTIVE || serves_instead(&entry->report, unit)) &&
             scheduler_port_fate(scheduler, host, unit, &(uint64_t){0}) != FATE_DOWN &&
             scheduler_machine_wants(scheduler, host->id, unit))
             strlist_add(to, unit->name);
@@ -74,6 +81,18 @@ static char *lost_credential(const struct scheduler *scheduler, const struct hos
     return credential_lapsed_text(denied->name, scheduler_hostname(scheduler, host->id));
 }
 
+/* Why the unit would not start after a boot; NULL: it would. */
+static char *start_obstacle(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *unit)
+{
+    if (scheduler_home_is_disputed(scheduler, unit))
+        return scheduler_home_gone_text(scheduler, unit);
+    if (serves_instead(host_report(host, unit->name), unit))
+        return xasprintf("its new revision has failed there: repair it, or run: fleetctl rollback %s",
+                         registry_history_owner(scheduler->registry, unit)->name);
+    return lost_credential(scheduler, host, unit);
+}
+
 static void add_stops(const struct scheduler *scheduler, const struct host *host, const struct drain *drain,
                       enum reboot_horizon horizon, struct reboot_stops *to)
 {
@@ -89,8 +108,7 @@ static void add_stops(const struct scheduler *scheduler, const struct host *host
              (drain_find_move(drain, unit->name) != NULL ||
               mirror_can_carry(scheduler, registry_mirror_of(scheduler->registry, unit->name)))))
             continue;
-        lost = scheduler_home_is_disputed(scheduler, unit) ? scheduler_home_gone_text(scheduler, unit)
-                                                           : lost_credential(scheduler, host, unit);
+        lost = start_obstacle(scheduler, host, unit);
         GROW(to->items, to->capacity, to->count + 1);
         to->items[to->count++] = (struct reboot_stop){
             .unit = unit,

@@ -526,6 +526,27 @@ static void test_downtime_needs_permission(void **state)
     world_done(&lab.w);
 }
 
+static void test_an_old_revision_beside_a_failed_one_is_not_stopped(void **state)
+{
+    struct item *item;
+    struct lab lab;
+
+    begin(&lab, 3, 3);
+    runs(&lab, X, ON_B);
+    user_submits(&lab.w, X, ON_B "ExecPrepare=/bin/false\n", LAUNCHED);
+    item = item_of(machine_of(&lab.w, "b"), X);
+    item->carried_out = item->wanted;
+    strcpy(item->result, "error");
+    send_report(&lab.w, machine_of(&lab.w, "b"), item, false);
+    user_queues(&lab, "b", .allow_downtime = true);
+    passes(&lab, 5000);
+    assert_entry(&lab, 'b', REBOOT_QUEUED, "fleetctl rollback x.service");
+    user_submits(&lab.w, X, ON_B, LAUNCHED);
+    ends(&lab);
+    assert_string_equal(lab.orders, "b");
+    world_done(&lab.w);
+}
+
 static void test_the_window_ends_only_what_has_not_begun(void **state)
 {
     struct lab lab;
@@ -768,6 +789,7 @@ int main(void)
         cmocka_unit_test(test_a_rollout_goes_first),
         cmocka_unit_test(test_replicas_that_cannot_move_keep_the_budget),
         cmocka_unit_test(test_downtime_needs_permission),
+        cmocka_unit_test(test_an_old_revision_beside_a_failed_one_is_not_stopped),
         cmocka_unit_test(test_the_window_ends_only_what_has_not_begun),
         cmocka_unit_test(test_a_cordon_is_neither_lifted_nor_left),
         cmocka_unit_test(test_a_removed_machine_does_not_hold_the_queue),
