@@ -42,6 +42,17 @@ static bool awaits_choice(const struct registry_unit *unit)
     return home != NULL && home->rival_id[0] != '\0';
 }
 
+static bool follows_choice(const struct registry_unit *unit)
+{
+    for (size_t i = 0; i < unit->requirements->machine_of.count; i++) {
+        const struct registry_unit *peer = registry_unit(laws.truth, unit->requirements->machine_of.items[i]);
+
+        if (peer != NULL && awaits_choice(peer))
+            return true;
+    }
+    return false;
+}
+
 static bool is_unprepared(const struct registry_unit *unit, const struct sim_host *host)
 {
     const struct registry_copy *held = host != NULL && registry_is_held_back(unit, host->machine_id)
@@ -229,7 +240,7 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
                                                is_triggered(unit) || awaits_other_preparation(unit)))
         return NULL;
     if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0' &&
-        !awaits_choice(unit))
+        !awaits_choice(unit) && !follows_choice(unit))
         return UNLIKE("the job %s does not end", unit->name);
     if (status->outcome == OUTCOME_WAITING)
         return UNLIKE("%s is waiting: %s", unit->name, status->reason);
