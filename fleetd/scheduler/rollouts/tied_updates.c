@@ -43,8 +43,17 @@ static size_t own_limit(const struct registry_unit *template)
     return policy->parallel != 0 && limit < count ? limit : 0;
 }
 
+static bool leaves_peer(const struct registry_unit *template, const struct registry_unit *follower,
+                        const struct registry_unit *peer)
+{
+    return strlist_has(&follower->requirements->machine_of, peer->name) &&
+           !strlist_has(&registry_requirements(follower, registry_wanted_content(template))->machine_of,
+                        peer->name);
+}
+
 /* Replicas that all follow one unit are updated after it, within their own UpdateParallel= and UpdateCanary=.
- * So are replicas with a limit whose peers have separate rollouts. */
+ * So are replicas with a limit whose peers have separate rollouts, and replicas whose new revision ends the
+ * tie. */
 static bool is_one_of_many(const struct registry *registry, const struct registry_unit *follower,
                            const struct registry_unit *peer)
 {
@@ -52,7 +61,8 @@ static bool is_one_of_many(const struct registry *registry, const struct registr
 
     return template->replicas.number_count > 1 &&
            (strlist_has(&registry_requirements(template, follower->content)->machine_of, peer->name) ||
-            (own_limit(template) != 0 && registry_history_owner(registry, peer) == peer));
+            (own_limit(template) != 0 && registry_history_owner(registry, peer) == peer) ||
+            leaves_peer(template, follower, peer));
 }
 
 /* The next follower that is updated together with the unit; NULL behind the last one. */

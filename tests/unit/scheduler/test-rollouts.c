@@ -667,6 +667,18 @@ static void a_failure_that_is_passed_over_does_not_hurry_the_other_unit(void **s
     }
 }
 
+static void replicas_that_end_a_tie_keep_their_own_budget(void **state)
+{
+    struct world w;
+
+    tied_units(&w);
+    user_applies_both(&w, WEB, OTHER TWO "UpdateParallel=2\n", LOG, OTHER TWO);
+    advance(&w, 1000);
+    assert_true(is_new(&w, "web@1.service", WEB) && is_new(&w, "web@2.service", WEB));
+    assert_int_equal(is_new(&w, "log@1.service", LOG) + is_new(&w, "log@2.service", LOG), 1);
+    world_done(&w);
+}
+
 static void a_failure_stops_both(void **state)
 {
     struct world w;
@@ -914,6 +926,7 @@ int main(void)
         cmocka_unit_test(a_rollback_makes_a_unit_global_again),
         cmocka_unit_test(units_on_one_machine_are_updated_together),
         cmocka_unit_test(a_failure_stops_both),
+        cmocka_unit_test(replicas_that_end_a_tie_keep_their_own_budget),
         cmocka_unit_test(a_failure_that_is_passed_over_does_not_hurry_the_other_unit),
         cmocka_unit_test(a_stopped_unit_proves_nothing),
         cmocka_unit_test(a_rollback_stops_nothing_that_runs),
