@@ -45,13 +45,12 @@ const struct prepare_request *scheduler_successor_request(const struct scheduler
                : NULL;
 }
 
-const struct registry_unit *scheduler_awaited_successor(const struct scheduler *scheduler,
-                                                        const struct host *host,
-                                                        const struct registry_unit *unit)
+static const struct registry_unit *find_unprepared(const struct scheduler *scheduler, const struct host *host,
+                                                   const struct registry_unit *unit)
 {
     struct group group;
 
-    if (!scheduler_has_old_copy(scheduler, host, unit) || registry_in_handover(unit))
+    if (!scheduler_has_old_copy(scheduler, host, unit))
         return NULL;
     find_group(scheduler, unit, &group);
     for (size_t i = 0; i < group.count; i++) {
@@ -67,6 +66,14 @@ const struct registry_unit *scheduler_awaited_successor(const struct scheduler *
     return NULL;
 }
 
+const struct registry_unit *scheduler_awaited_successor(const struct scheduler *scheduler,
+                                                        const struct host *host,
+                                                        const struct registry_unit *unit)
+{
+    return registry_in_handover(unit) ? NULL : find_unprepared(scheduler, host, unit);
+}
+
+/* A handover waits, too, while a co-located unit holds back its assignment. */
 const struct registry_unit *scheduler_awaited_by_old_copy(const struct scheduler *scheduler,
                                                           const struct registry_unit *unit,
                                                           const struct host **ret_host)
@@ -76,7 +83,7 @@ const struct registry_unit *scheduler_awaited_by_old_copy(const struct scheduler
         const struct registry_unit *awaited;
 
         *ret_host = host_find(scheduler->hosts, copy->machine_id);
-        awaited = scheduler_awaited_successor(scheduler, *ret_host, unit);
+        awaited = find_unprepared(scheduler, *ret_host, unit);
         if (awaited != NULL)
             return awaited;
     }

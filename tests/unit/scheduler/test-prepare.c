@@ -418,6 +418,26 @@ static void a_group_leaves_a_machine_that_cannot_prepare_a_member(void **state)
     world_done(&w);
 }
 
+static void a_handover_names_the_failure_that_holds_it_back(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, UNIT, PLAIN, LAUNCHED);
+    user_submits(&w, "t.service", PLAIN PREPARES "MachineOf=s.service\nOnDisconnect=stop\n", LAUNCHED);
+    all_report(&w, "active");
+    all_report(&w, "active");
+    becomes(&w, "c", CORDONED);
+    becomes(&w, "a", DRAINING);
+    prepares(&w, "b", "t.service", FAILED, "no space");
+    advance(&w, 1000);
+    assert_true(registry_in_handover(registry_unit(w.registry, UNIT)));
+    assert_string_equal(outcome_of(&w, UNIT), "failed");
+    assert_has(reason_of(&w, UNIT), "no space");
+    world_done(&w);
+}
+
 static void a_unit_that_runs_nowhere_tries_each_machine_once(void **state)
 {
     static const char *const machines[] = {"a", "b", "c"};
@@ -527,6 +547,7 @@ int main(void)
         cmocka_unit_test(a_move_tries_each_machine_and_keeps_the_old_copy),
         cmocka_unit_test(units_that_move_together_wait_for_each_other),
         cmocka_unit_test(a_group_leaves_a_machine_that_cannot_prepare_a_member),
+        cmocka_unit_test(a_handover_names_the_failure_that_holds_it_back),
         cmocka_unit_test(a_unit_that_runs_nowhere_tries_each_machine_once),
         cmocka_unit_test(a_later_unit_does_not_move_its_running_peer),
         cmocka_unit_test(a_late_failure_does_not_move_a_running_peer),
