@@ -327,6 +327,20 @@ static bool has_waited_since_run(const struct scheduler *scheduler, const struct
     return true;
 }
 
+/* Whether the job may have been running on the host: it is placed there, or its next machine still waits for
+ * the result of its last run there. */
+static bool may_have_run(const struct scheduler *scheduler, const struct host *host,
+                         const struct registry_unit *unit)
+{
+    const struct registry_run *last = registry_last_run(unit);
+
+    if (streq(unit->target, host->id))
+        return !has_waited_since_run(scheduler, unit);
+    return registry_previous_on(unit, host->id) != NULL &&
+           scheduler_report(scheduler, unit->target, unit->name) == NULL &&
+           (last == NULL || (last->result != RUN_INTERRUPTED && last->generation < unit->runs.launch));
+}
+
 void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
 {
     const char *boot_id = registry_machine(scheduler->registry, host->id)->boot_id;
@@ -344,9 +358,9 @@ void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
 
         if (unit->requirements->timer_starts != NULL && streq(unit->target, host->id))
             find_forgotten_of_timer(scheduler, host, unit, boot_id);
-        if (!streq(unit->target, host->id) || !scheduler_is_job(unit) ||
-            unit->desired != UNIT_STATE_LAUNCHED || host_report(host, unit->name) != NULL ||
-            scheduler_has_open_run(scheduler, unit->name) || has_waited_since_run(scheduler, unit))
+        if (!scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED ||
+            host_report(host, unit->name) != NULL || scheduler_has_open_run(scheduler, unit->name) ||
+            !may_have_run(scheduler, host, unit))
             continue;
         make_invocation(unit, boot_id, run.invocation);
         add_run(scheduler, host, unit->name, &run);

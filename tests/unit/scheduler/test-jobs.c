@@ -350,6 +350,25 @@ static void a_reboot_interrupts_a_job(void **state)
     world_done(&w);
 }
 
+static void a_reboot_interrupts_a_job_that_has_moved_on(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    item_of(machine_of(&w, "a"), "job.service")->run = 7;
+    reports(&w, "a", "job.service", "activating");
+    user_submits(&w, "job.service", JOB "MachineID=bbbbbbbb\n", LAUNCHED);
+    assert_string_equal(placed_on(&w, "job.service"), "b");
+    assert_int_equal(job_of(&w)->runs.count, 0);
+    loses_power(&w, "a");
+    advance(&w, 1000);
+    opens_session(&w, "a");
+    assert_int_equal(job_of(&w)->runs.count, 1);
+    assert_int_equal(registry_last_run(job_of(&w))->result, RUN_INTERRUPTED);
+    assert_true(is_assigned(&w, "b", "job.service"));
+    world_done(&w);
+}
+
 /* Nobody has told the next leader that the job was running. */
 static void a_reboot_interrupts_a_job_under_a_new_leader(void **state)
 {
@@ -760,6 +779,7 @@ int main(void)
         cmocka_unit_test(a_stopped_job_has_not_failed),
         cmocka_unit_test(a_job_of_a_lost_machine_was_interrupted),
         cmocka_unit_test(a_reboot_interrupts_a_job),
+        cmocka_unit_test(a_reboot_interrupts_a_job_that_has_moved_on),
         cmocka_unit_test(a_reboot_interrupts_a_job_under_a_new_leader),
         cmocka_unit_test(a_second_reboot_interrupts_a_job_again),
         cmocka_unit_test(a_run_that_ends_without_fleetd_is_told_once),
