@@ -240,20 +240,29 @@ void swarm_moves_began(const struct sim_host *host, const struct sim_unit *unit)
     }
 }
 
+static void note_stop(const struct registry_move *move, const char *unit)
+{
+    swarm_app_of(unit)->taken_version = sim_truth_version();
+    swarm_app_of(unit)->requests.count++;
+    sim_assigned(sim_host_by_id(move->from), unit)->unfit_version = sim_truth_version() + 1;
+}
+
 void swarm_moves_committed(void)
 {
+    const struct registry_unit *unit;
+
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL;
          move = move->next) {
         struct copy *copy = copy_of(move->id);
 
         if (move->phase != MOVE_STOPPING && move->phase != MOVE_INSTALLING)
             continue;
-        for (size_t i = 0; i < move->group.units.count; i++) {
-            swarm_app_of(move->group.units.items[i])->taken_version = sim_truth_version();
-            swarm_app_of(move->group.units.items[i])->requests.count++;
-            sim_assigned(sim_host_by_id(move->from), move->group.units.items[i])->unfit_version =
-                sim_truth_version() + 1;
-        }
+        for (size_t i = 0; i < move->group.units.count; i++)
+            note_stop(move, move->group.units.items[i]);
+        /* A writer that cannot follow the data stops for the last copy, too. */
+        REGISTRY_FOREACH (unit, sim_truth(), INDEX_ON_MACHINE, move->from)
+            if (!strlist_has(&move->group.units, unit->name) && swarm_writes(unit->name, move))
+                note_stop(move, unit->name);
         if (move->phase == MOVE_STOPPING || copy->is_committed)
             continue;
         if (move_sends_data(move) && (!copy->is_complete || !copy->is_current))
