@@ -42,11 +42,14 @@ def test_all_closes_the_ports_of_plain_services(cluster: Cluster) -> None:
         write_server(cluster, "public", image, one, [], "Announce=8080", "PrivatePorts=no"))
     dynamic = two.run(["systemctl", "show", "--property=Environment", "dynamic"]).stdout.partition("PORT=")[2].split()[0]
     outsider.run(["ip", "route", "add", "10.96.0.0/16", "via", one.ip])
-    inner = [*both(two.ip, 9000, 9000), *(f"tcp {two.ip} {port}" for port in (dynamic, 443, 8080)),
+    inner = [*both(two.ip, 9000, 9000), *(f"tcp {two.ip} {port}" for port in (dynamic, 8080)),
              f"tcp {service_address(one, 'db')} 9000"]
     private, game = [*inner, *both(two.ip6, 9000, 9000)], [f"tcp {two.ip} 9001"]
     public = [*game, f"tcp {two.ip} 80", f"tcp {two.ip} 2222", f"tcp {one.ip} 8080"]
     wait_open(outsider, private + public)
+    always_private = [f"tcp {two.ip} 443"]
+    wait_open(one, always_private)
+    assert_closed(outsider, always_private)
     before = runs(two, "db", "dynamic", "game", "hosted")
 
     refused = cluster.ctl(one, "set", "private_ports=all", check=False)
@@ -59,9 +62,9 @@ def test_all_closes_the_ports_of_plain_services(cluster: Cluster) -> None:
         ctl(cluster, "set", "private_ports=yes")
         wait_open(outsider, private)
         ctl(cluster, "set", "private_ports=all")
-        assert_closed(outsider, private)
+        assert_closed(outsider, private + always_private)
         wait_open(outsider, public)
-        wait_open(one, inner)
+        wait_open(one, inner + always_private)
     Client(one, "public").waits_for("open", inner)
 
     ctl(cluster, "apply", write_plain(cluster, "game", "9001"))
