@@ -99,7 +99,7 @@ def test_with_all_add_ons_outsiders_see_only_the_public_ports(lab: Lab) -> None:
     site.shell(example("first-site.md", "--now mesh"))
     site.set_up_addons()
     site.shell(example("first-site.md", "--now dns"))
-    public = {"53", "80", "443", "7390"}
+    public = {"22", "53", "80", "443", "7390"}
     for host in site.servers:
         others = listening(host, "tcp") - public
         assert "5432" in others, others
