@@ -89,6 +89,16 @@ static bool needs_addresses(const struct requirements *r)
             r->service.known.count > r->service.needs.count);
 }
 
+/* A kept or held back copy has an older revision. */
+static bool has_copy_without_jobs(const struct registry_unit *unit)
+{
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->content != NULL && registry_requirements(unit, copy->content)->service.jobs.count == 0)
+            return true;
+    return unit->requirements->service.jobs.count == 0;
+}
+
 /* Whether an instance may be running. One that has always waited for its jobs is not. */
 static bool may_run(const struct registry *registry, const struct registry_unit *unit)
 {
@@ -96,7 +106,7 @@ static bool may_run(const struct registry *registry, const struct registry_unit 
 
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
         if (instance->desired == UNIT_STATE_LAUNCHED &&
-            (instance->has_run || instance->requirements->service.jobs.count == 0))
+            (instance->has_run || has_copy_without_jobs(instance)))
             return true;
     return false;
 }

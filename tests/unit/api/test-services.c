@@ -7,6 +7,7 @@
 #define UNIT(...)       "{\"desiredState\":\"inactive\",\"options\":[" __VA_ARGS__ "]}"
 #define ANNOUNCE(ports) OPTION("X-Fleet", "Announce", ports)
 #define NEEDS(service)  OPTION("X-Fleet", "Needs", service)
+#define GLOBAL          OPTION("X-Fleet", "Global", "yes")
 #define LABEL(label)    OPTION("X-Fleet", "Labels", label)
 
 static void test_list(void **state)
@@ -116,6 +117,16 @@ static void test_a_change_at_once_cannot_wait(void **state)
     put(world, "web.service", "{\"desiredState\":\"launched\"," PLAIN "}", 201);
     ask(world, "POST", V1 "/units", "{\"units\":[" ITEM("web.service", NEEDS("migrate.service")) "]}");
     assert_error(world, 400, "unit web.service: this command replaces the unit at once");
+
+    /* The stored file has the need already, and the running copies are held back. */
+    put(world, "all.service", "{\"desiredState\":\"launched\",\"options\":[" GLOBAL "]}", 201);
+    ask(world, "POST", V1 "/units",
+        "{\"units\":[{\"name\":\"all.service\",\"apply\":true,\"desiredState\":\"launched\","
+        "\"options\":[" GLOBAL "," NEEDS("migrate.service") "]}]}");
+    assert_int_equal(world->status, 200);
+    ask(world, "POST", V1 "/units",
+        "{\"units\":[" ITEM("all.service", GLOBAL "," NEEDS("migrate.service") "," LABEL("a=b")) "]}");
+    assert_error(world, 400, "unit all.service: this command replaces the unit at once");
 }
 
 static void test_names(void **state)
