@@ -332,7 +332,7 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
 
     assert(generation != 0);
     host_adopt_stray(host, unit);
-    assignment->generation = generation;
+    assignment->generation = assignment->last_generation = generation;
     assignment->share = host->share_count + 1;
     assignment->withdrawn_ms = 0;
     set_leaves(host, assignment, false);
@@ -444,15 +444,17 @@ bool host_is_unknown(const struct host *host)
 }
 
 /* A unit that is reported as down may be up if a newer generation was assigned since: that may have started
- * it. */
-static bool may_be_up(const struct host *host, const char *unit)
+ * it. A silent machine also repeats a failed preparation by itself. */
+static bool may_be_up(const struct host *host, const char *unit, bool is_silent)
 {
     const struct scheduler_report *report = host_report(host, unit);
+    const struct assignment *assignment = assignment_find(host, unit);
 
     if (report == NULL)
-        return assignment_find(host, unit) != NULL;
+        return assignment != NULL;
     return !copy_is_down(report) || host->trigger_count > 0 ||
-           copy_is_behind(report, host_assigned_generation(host, unit));
+           (assignment != NULL && copy_is_behind(report, assignment->last_generation)) ||
+           (is_silent && copy_result(report) == JOB_RESULT_ERROR);
 }
 
 void host_forget_units(struct host *host)
@@ -478,7 +480,7 @@ void host_remember_units(struct host *host)
             strlist_add(&host->had, assignment->unit);
     strlist_sort(&host->had);
     for (size_t i = 0; i < host->had.count; i++)
-        if (may_be_up(host, host->had.items[i]))
+        if (may_be_up(host, host->had.items[i], true))
             strlist_add(&host->runs, host->had.items[i]);
     host_forget_reports(host);
     host_forget_assignments(host);
@@ -491,5 +493,6 @@ bool host_had(const struct host *host, const char *unit)
 
 bool host_may_run(const struct host *host, const char *unit)
 {
-    return host->state == MACHINE_LOST ? strlist_sorted_has(&host->runs, unit) : may_be_up(host, unit);
+    return host->state == MACHINE_LOST ? strlist_sorted_has(&host->runs, unit)
+                                       : may_be_up(host, unit, host->state != MACHINE_READY);
 }

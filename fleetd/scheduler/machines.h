@@ -39,8 +39,9 @@ struct assignment {
     struct requirements *requirements;
     uint64_t generation; /* The unit's generation at that time; 0: the machine was told to let go of the unit,
                             and has not reported yet that it has. */
-    uint64_t share;      /* The number of the last share that assigned the unit. */
-    uint64_t withdrawn_ms; /* host_withdrawn_ms() */
+    uint64_t last_generation; /* The machine may carry it out until it hears that it must let go. */
+    uint64_t share;           /* The number of the last share that assigned the unit. */
+    uint64_t withdrawn_ms;    /* host_withdrawn_ms() */
     bool leaves; /* The machine must let go of the unit, now or when another machine has taken over. */
     NAME_LIST_HANDLE(struct assignment) hh;
 };

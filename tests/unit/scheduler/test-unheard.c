@@ -13,6 +13,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/separated_units.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 #include "tests/unit/support/scheduler-world.h"
 
 #define UNTIL_BACK ": x.service may keep running there until it is back"
@@ -274,6 +275,27 @@ static void test_units_that_are_apart(void **state)
     world_done(&w);
 }
 
+static void test_a_preparation_may_end_on_a_silent_machine(void **state)
+{
+    for (int has_failed = 0; has_failed <= 1; has_failed++) {
+        struct world w;
+        struct item *item;
+
+        three_machines(&w);
+        user_submits(&w, "x.service", ON_A, LAUNCHED);
+        item = item_of(machine_of(&w, "a"), "x.service");
+        item->carried_out = has_failed ? item->wanted : 0;
+        strcpy(item->active, "inactive");
+        strcpy(item->result, has_failed ? "error" : "");
+        send_report(&w, machine_of(&w, "a"), item, false);
+        falls_silent(&w, "a");
+        user_destroys(&w, "x.service");
+        advance(&w, 2 * TTL_MS);
+        assert_int_equal(count_unheard(&w, "x.service"), 1);
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +303,7 @@ int main(void)
         cmocka_unit_test(test_a_global_unit),
         cmocka_unit_test(test_what_may_run_on_a_lost_machine),
         cmocka_unit_test(test_a_lease_that_has_ended),
+        cmocka_unit_test(test_a_preparation_may_end_on_a_silent_machine),
         cmocka_unit_test(test_where_a_global_unit_does_not_apply),
         cmocka_unit_test(test_units_that_are_apart),
     };
