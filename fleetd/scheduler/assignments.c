@@ -214,6 +214,13 @@ static const char *awaited_conflict(const struct host *host, const struct regist
     return other;
 }
 
+const char *scheduler_awaited_tie(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit)
+{
+    return awaits_service(scheduler, host, unit) ? unit->requirements->timer_starts
+                                                 : awaited_peer(scheduler, host, unit);
+}
+
 void wait_reason_done(struct wait_reason *wait)
 {
     free(wait->need);

@@ -40,6 +40,10 @@ struct wait_reason {
 
 void wait_reason_done(struct wait_reason *wait);
 
+/* The timer's service, or the unit in MachineOf=, that must come to the host first; NULL: none. */
+const char *scheduler_awaited_tie(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit);
+
 /* Why the host is not sent the unit's wanted generation, and why it is not told to stop the unit. */
 struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, const struct host *host,
                                             const struct registry_unit *unit);

@@ -700,16 +700,13 @@ static const struct registry_unit *find_homeless(const struct scheduler *schedul
                                                  const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
-    _cleanup_(wait_reason_done) struct wait_reason wait = {0};
+    const char *awaited;
 
     if (scheduler_home_is_gone(scheduler, unit))
         return unit;
-    if (host != NULL &&
-        (unit->requirements->timer_starts != NULL || unit->requirements->machine_of.count > 0) &&
-        !host_may_have(host, unit->name))
-        wait = scheduler_wait_to_assign(scheduler, host, unit);
-    unit = wait.kind == WAIT_SERVICE || wait.kind == WAIT_PEER ? registry_unit(scheduler->registry, wait.unit)
+    awaited = host != NULL && !host_may_have(host, unit->name) ? scheduler_awaited_tie(scheduler, host, unit)
                                                                : NULL;
+    unit = awaited != NULL ? registry_unit(scheduler->registry, awaited) : NULL;
     return unit != NULL && scheduler_home_is_gone(scheduler, unit) ? unit : NULL;
 }
 
