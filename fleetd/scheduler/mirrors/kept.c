@@ -18,7 +18,8 @@ static const char *describe(const struct registry_move *move)
 }
 
 /* The newest one below 'id'; NULL: there is none. */
-static const struct registry_move *find_copy(const struct scheduler *scheduler, const char *unit, uint64_t id)
+static const struct registry_move *find_record(const struct scheduler *scheduler, const char *unit,
+                                               uint64_t id)
 {
     const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
                                                  registry_mirrors(scheduler->registry)},
@@ -27,9 +28,19 @@ static const struct registry_move *find_copy(const struct scheduler *scheduler, 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
             if (move_has_kept_copy(move) && move->id < id && (newest == NULL || move->id > newest->id) &&
-                streq(move_unit(move), unit) && !attempt_machine_is_removed(scheduler, move_keeper(move)))
+                streq(move_unit(move), unit))
                 newest = move;
     return newest;
+}
+
+/* The same without the copies on removed machines. */
+static const struct registry_move *find_copy(const struct scheduler *scheduler, const char *unit, uint64_t id)
+{
+    const struct registry_move *move = find_record(scheduler, unit, id);
+
+    while (move != NULL && attempt_machine_is_removed(scheduler, move_keeper(move)))
+        move = find_record(scheduler, unit, move->id);
+    return move;
 }
 
 /* If the data has gone back twice, only the first copy has what was lost first. NULL: there is no copy. */
@@ -53,6 +64,8 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     struct finding *finding;
     bool is_better;
 
+    if (best == NULL && out != NULL && find_record(scheduler, unit->name, UINT64_MAX) != NULL)
+        out->depends_on_time = true; /* Its machine may join again. */
     if (best == NULL || out == NULL)
         return best != NULL;
     move = problem_advice("fleetctl move %s", unit->name);

@@ -326,6 +326,13 @@ static void test_the_old_home_keeps_its_data_and_gets_a_new_mirror(void **state)
     pass(60000);
     assert_null(registry_recorded_home(w->registry, DB));
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-a keeps the data from before the failover");
+
+    is_removed(w, "a");
+    pass(60000);
+    assert_null(problem(PROBLEM_OLD_DATA_KEPT));
+    registers(w, "a", NULL);
+    pass(60000);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-a keeps");
 }
 
 static void test_a_round_refuses_privileged_files_of_an_untrusted_home(void **state)
