@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/homes/lost_uses.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
@@ -420,6 +421,20 @@ void registry_home_note_run(struct registry *registry, const struct registry_uni
         registry_home_set(registry, unit->name, unit->target);
 }
 
+/* Whether another machine has used the data before a restore. Then the unit's first start waits for a user.
+ */
+static bool has_lost_use_elsewhere(const struct registry *registry, const struct registry_home *home)
+{
+    for (size_t i = 0; i <= home->data.count && registry->level >= FEATURE_LEVEL_RETURNS; i++) {
+        const struct lost_use *use =
+            name_map_get(&registry->lost_uses, i < home->data.count ? home->data.items[i] : home->unit);
+
+        if (use != NULL && !lost_use_is_settled(use) && !streq(use->machine_id, home->machine_id))
+            return true;
+    }
+    return false;
+}
+
 void registry_homes_note_boot(struct registry *registry, const char *machine_id)
 {
     const struct registry_unit *unit;
@@ -435,7 +450,8 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
             strlist_add(&registry->changes.units, unit->name); /* It restarts, so it gets its lease. */
             registry->has_new_files = true;
         }
-        if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id)) {
+        if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id) &&
+            !has_lost_use_elsewhere(registry, home)) {
             home->stage = HOME_USED;
             registry_home_changed(registry, unit->name);
         }

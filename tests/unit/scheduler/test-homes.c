@@ -455,10 +455,22 @@ static void test_a_start_without_an_end_may_have_written_data(void **state)
     }
 }
 
-static void test_a_boot_may_hide_a_first_start(void **state)
+static void registers_boot(struct world *w, const char *name)
 {
     Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.machine_id = machine_of(w, name)->id;
+    body.server_id = registry_machine(w->registry, body.machine_id)->server_id;
+    body.level = w->level;
+    body.boot_id = (char *)"c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1";
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    applies(w, &command);
+}
+
+static void test_a_boot_may_hide_a_first_start(void **state)
+{
     struct world w;
 
     for (unsigned retries = 0; retries < 2; retries++) {
@@ -468,13 +480,7 @@ static void test_a_boot_may_hide_a_first_start(void **state)
         if (retries)
             refuses(&w, "a", DB, "inactive");
         reports_sub(&w, "a", DB, "activating", "start");
-        body.machine_id = machine_of(&w, "a")->id;
-        body.server_id = registry_machine(w.registry, body.machine_id)->server_id;
-        body.level = w.level;
-        body.boot_id = (char *)"c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1";
-        command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
-        command.register_machine = &body;
-        applies(&w, &command);
+        registers_boot(&w, "a");
         assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_USED);
         world_done(&w);
     }
@@ -646,6 +652,8 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
         joins_with_use(&w, "b", backup + had_data);
         assert_int_equal(is_assigned(&w, "a", DB), !had_data);
         if (had_data) {
+            advance(&w, 1000);
+            registers_boot(&w, "a");
             leads(&w);
             opens_session(&w, "a");
             opens_session(&w, "b");
