@@ -131,7 +131,7 @@ bool scheduler_move_awaits_run(const struct scheduler *scheduler,
 
 bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit)
 {
-    return find_unit(scheduler, unit) != NULL;
+    return jobs_have_open_run(scheduler->jobs, unit);
 }
 
 void scheduler_init_jobs(struct scheduler *scheduler)

@@ -14,3 +14,8 @@ struct jobs {
     uint64_t tries_due_ms;       /* No retry that is not due yet becomes due before. */
     struct name_set due_tries;   /* The jobs whose retry is due. */
 };
+
+static inline bool jobs_have_open_run(const struct jobs *jobs, const char *unit)
+{
+    return name_map_get(&jobs->open_units, unit) != NULL;
+}

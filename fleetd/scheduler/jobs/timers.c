@@ -7,7 +7,6 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
-#include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/state.h"
 
 /* The rest comes with the next command. */
@@ -132,7 +131,7 @@ static bool finishes_elsewhere(const struct scheduler *scheduler, const struct r
          copy = registry_next_copy(copy))
         if (scheduler_machine_state(scheduler, copy->machine_id) == MACHINE_READY &&
             (copy_may_run(scheduler_report(scheduler, copy->machine_id, job->name)) ||
-             scheduler_has_open_run(scheduler, job->name)))
+             jobs_have_open_run(scheduler->jobs, job->name)))
             return true;
     return false;
 }
@@ -167,7 +166,7 @@ static bool has_lost_last_run(const struct scheduler *scheduler, const struct re
     return timer->placed_wall_ms >= registry_extras(timer)->timer.triggered_wall_ms &&
            scheduler_report(scheduler, timer->target, timer->name) == NULL &&
            scheduler_timer_lacks_run(scheduler, timer) &&
-           !scheduler_has_open_run(scheduler, timer->requirements->timer_starts);
+           !jobs_have_open_run(scheduler->jobs, timer->requirements->timer_starts);
 }
 
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
