@@ -158,6 +158,8 @@
 #define FEATURE_LEVEL_LIST_WAITS 14u
 /* A kept copy outlasts each change of its unit's file. */
 #define FEATURE_LEVEL_LASTING_HANDOVERS 14u
+/* After a restore, a boot does not end the wait of a new unit for its data. */
+#define FEATURE_LEVEL_LASTING_DOUBTS 14u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

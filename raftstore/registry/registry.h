@@ -376,6 +376,8 @@ int registry_restore(struct registry *registry, const void *bytes, size_t size, 
 uint64_t registry_lost_since(const struct registry *registry);
 /* Whether a version that a host has recorded is one of those lost changes. */
 bool registry_is_lost_version(const struct registry *registry, uint64_t version);
+/* A machine that has neither joined the restored cluster nor been declared lost; NULL: there is none. */
+const struct registry_machine *registry_first_unjoined(const struct registry *registry);
 
 struct registry_renewal {
     struct cluster_history history; /* The new history. */

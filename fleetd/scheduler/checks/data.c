@@ -200,18 +200,13 @@ int check_renamed_data(struct unit_changes *changes, struct unit_change *change,
  * of the host is mostly no unit's data, so nothing waits for it. */
 static const struct registry_machine *find_former_home(const struct unit_changes *changes, const char *name)
 {
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(changes->registry, &count);
     const char *owner = scheduler_lost_owner(changes->scheduler, name);
 
     if (owner != NULL)
         return registry_machine(changes->registry, owner);
     if (name[0] == '/' || registry_data_owners(changes->registry, name)->count > 0)
         return NULL;
-    for (size_t i = 0; i < count; i++)
-        if (machines[i]->registered && machines[i]->awaited && !machines[i]->lost)
-            return machines[i];
-    return NULL;
+    return registry_first_unjoined(changes->registry);
 }
 
 /* Whether the change newly names the data, and no unit of the request provides it. */

@@ -421,11 +421,15 @@ void registry_home_note_run(struct registry *registry, const struct registry_uni
         registry_home_set(registry, unit->name, unit->target);
 }
 
-/* Whether another machine has used the data before a restore. Then the unit's first start waits for a user.
- */
-static bool has_lost_use_elsewhere(const struct registry *registry, const struct registry_home *home)
+/* Whether the unit's first start waits, because another machine may have used the data before a restore. */
+static bool awaits_lost_data(const struct registry *registry, const struct registry_unit *unit,
+                             const struct registry_home *home)
 {
-    for (size_t i = 0; i <= home->data.count && registry->level >= FEATURE_LEVEL_RETURNS; i++) {
+    if (registry->level < FEATURE_LEVEL_LASTING_DOUBTS)
+        return false;
+    if (!unit->requirements->has_machine_id && registry_first_unjoined(registry) != NULL)
+        return true;
+    for (size_t i = 0; i <= home->data.count; i++) {
         const struct lost_use *use =
             name_map_get(&registry->lost_uses, i < home->data.count ? home->data.items[i] : home->unit);
 
@@ -451,7 +455,7 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
             registry->has_new_files = true;
         }
         if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id) &&
-            !has_lost_use_elsewhere(registry, home)) {
+            !awaits_lost_data(registry, unit, home)) {
             home->stage = HOME_USED;
             registry_home_changed(registry, unit->name);
         }

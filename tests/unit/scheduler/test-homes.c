@@ -637,8 +637,8 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
 {
     struct world w;
 
-    for (unsigned i = 0; i < 4; i++) {
-        const bool had_data = i % 2;
+    for (unsigned i = 0; i < 8; i++) {
+        const bool had_data = i % 2, boots_before_the_join = i >= 4;
         uint64_t backup;
 
         three_machines(&w);
@@ -646,8 +646,10 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
         backup = restore_on_a(&w);
         opens_session(&w, "a");
         advance(&w, 3 * TTL_MS);
-        user_submits(&w, DB, STICKY, i < 2 ? LAUNCHED : LOADED);
+        user_submits(&w, DB, STICKY, i % 4 < 2 ? LAUNCHED : LOADED);
         joins_with_use(&w, "c", 0);
+        if (boots_before_the_join)
+            registers_boot(&w, "a");
         assert_reason(&w, DB, "waits until all machines have joined");
         joins_with_use(&w, "b", backup + had_data);
         assert_int_equal(is_assigned(&w, "a", DB), !had_data);
