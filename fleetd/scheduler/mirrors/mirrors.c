@@ -228,21 +228,26 @@ static bool is_compared(const struct step *s)
             (s->run->copy.is_current || s->run->copy.generation != 0 || s->run->condition != DATA_SOUND));
 }
 
-/* Its successor may have ended without it, as when the units have got other data. */
+/* It has several successors if its units have parted, and may have none, as when they have got other data. */
 static void review_replaced(const struct step *s)
 {
-    const struct registry_move *successor = next_sibling(s, NULL, MOVE_MIRRORING);
-    const struct mirror_run *run = mirror_run_find(s->scheduler, successor);
-    const bool is_succeeded = has_copy(run) && mirror_works(run) && is_compared(s);
+    const struct registry_move *first = next_sibling(s, NULL, MOVE_MIRRORING);
+    bool is_succeeded = first != NULL && is_compared(s), has_more = false;
 
-    if (!has_copy(run) &&
-        s->run->condition == DATA_SOUND) /* The data may still go back before its first copy. */
-        s->run->knows_condition = false;
-    if ((is_succeeded && s->run->condition == DATA_SOUND && !may_have_more(s, successor, run->copy.empty)) ||
+    for (const struct registry_move *successor = first; successor != NULL;
+         successor = next_sibling(s, successor, MOVE_MIRRORING)) {
+        const struct mirror_run *run = mirror_run_find(s->scheduler, successor);
+
+        is_succeeded = is_succeeded && has_copy(run) && mirror_works(run);
+        if (has_copy(run))
+            has_more = has_more || may_have_more(s, successor, run->copy.empty);
+        else if (s->run->condition == DATA_SOUND) /* The data may still go back before its first copy. */
+            s->run->knows_condition = false;
+    }
+    if ((is_succeeded && s->run->condition == DATA_SOUND && !has_more) ||
         attempt_machine_is_removed(s->scheduler, s->mirror->to))
         propose_phase(s, MOVE_OBSOLETE);
-    else if (successor == NULL ||
-             (is_succeeded && (s->run->copy.is_current || s->run->condition != DATA_SOUND)))
+    else if (first == NULL || (is_succeeded && (s->run->copy.is_current || s->run->condition != DATA_SOUND)))
         propose_phase(s, MOVE_KEPT);
     else
         mirror_run_jobs(s->scheduler, s->mirror, s->run, s->out);

@@ -47,13 +47,19 @@ void mirrors_hurry(struct scheduler *scheduler, const char *home_id)
 
 const struct registry_unit *mirror_owner(const struct registry *registry, const struct registry_move *mirror)
 {
+    const struct registry_unit *first = NULL;
+
     for (size_t i = 0; i < mirror->group.units.count; i++) {
         const struct registry_unit *unit = registry_unit(registry, mirror->group.units.items[i]);
+        const struct registry_home *home = registry_recorded_home(registry, mirror->group.units.items[i]);
 
-        if (unit != NULL && unit->requirements->mirror.interval_ms > 0)
+        if (unit == NULL || unit->requirements->mirror.interval_ms == 0)
+            continue;
+        if (home == NULL || home->rival_id[0] == '\0')
             return unit;
+        first = first ?: unit;
     }
-    return NULL;
+    return first;
 }
 
 /* A move to the mirror borrows its spare slot, and in the end gives the old home's data to it. */

@@ -456,8 +456,7 @@ static const char *check_mirrored(const struct registry_unit *unit, const struct
         return UNLIKE("the leader neither confirms nor ends the problem of the mirror of %s", unit->name);
     for (unsigned i = 0; i < swarm.host_count; i++)
         has_machine = has_machine || can_run(group, &sim.hosts[i]);
-    /* A restored mirror may be shared with a unit whose home the user must choose first. */
-    if (!has_machine || !is_verified(group) || (mirror != NULL && !is_verified(&mirror->group)))
+    if (!has_machine || !is_verified(group))
         return is_current || has_problem(unit->name, PROBLEM_MIRROR_BEHIND)
                    ? NULL
                    : UNLIKE("%s has no current mirror, and no problem", unit->name);

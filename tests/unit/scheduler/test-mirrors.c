@@ -657,6 +657,35 @@ static void test_a_reboot_moves_no_disputed_home(void **state)
     assert_false(mirror_can_carry(w->scheduler, mirror()));
 }
 
+static void test_a_disputed_home_holds_up_no_unit_that_has_parted_from_it(void **state)
+{
+    Fleet__DataUse *use = &(Fleet__DataUse){.name = DB};
+    const struct registry_move *own;
+    uint64_t shared;
+
+    begin(MANUAL);
+    user_applies(w, "files.service", DATA("files") EVERY_10S WITH_DB);
+    pass(25000);
+    shared = mirror()->id;
+    assert_int_equal(registry_mirror_of(w->registry, "files.service")->id, shared);
+    use->generation = registry_version(w->registry) + 1;
+    is_restored(w, "a");
+    registers(w, "b", NULL);
+    registers(w, "c", NULL);
+    gets_new_leader("ab");
+    scheduler_take_data_uses(w->scheduler, machine_of(w, "c")->id,
+                             &(Fleet__SessionOpen){.data_uses = &use, .n_data_uses = 1});
+    opens_session(w, "c");
+    pass(25000);
+    assert_int_equal(registry_recorded_home(w->registry, DB)->rival_id[0], 'c');
+    user_applies(w, "files.service", DATA("files") EVERY_10S);
+    pass(60000);
+    own = registry_mirror_of(w->registry, "files.service");
+    assert_true(own->id != shared && copy_on(own->to, own->id)->rounds > 0);
+    assert_non_null(registry_move(w->registry, shared)); /* It has the only copy of DB. */
+    assert_int_equal(registry_move(w->registry, shared)->phase, MOVE_REPLACED);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -677,6 +706,7 @@ int main(void)
         TEST(test_failed_rounds_back_off_and_are_a_problem),
         TEST(test_slow_rounds_are_one_problem),
         TEST(test_a_reboot_moves_no_disputed_home),
+        TEST(test_a_disputed_home_holds_up_no_unit_that_has_parted_from_it),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
