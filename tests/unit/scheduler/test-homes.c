@@ -466,6 +466,8 @@ static void registers_boot(struct world *w, const char *name)
     body.boot_id = (char *)"c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1";
     command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
     command.register_machine = &body;
+    applies(w, &command); /* After a restore, the first boot id tells of no boot. */
+    body.boot_id = (char *)"c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2";
     applies(w, &command);
 }
 
@@ -651,6 +653,8 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
         if (boots_before_the_join)
             registers_boot(&w, "a");
         assert_reason(&w, DB, "waits until all machines have joined");
+        if (had_data && !boots_before_the_join)
+            leads(&w); /* Until "a" calls, the registry has the use, but no rival. */
         joins_with_use(&w, "b", backup + had_data);
         assert_int_equal(is_assigned(&w, "a", DB), !had_data);
         if (had_data) {
