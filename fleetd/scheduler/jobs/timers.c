@@ -163,8 +163,9 @@ static bool has_ended_after_all(const struct scheduler *scheduler, const struct 
 /* Whether the timer has moved on while its job was finishing a run, and that run has no result. */
 static bool has_lost_last_run(const struct scheduler *scheduler, const struct registry_unit *timer)
 {
-    return timer->placed_wall_ms >= registry_extras(timer)->timer.triggered_wall_ms &&
-           scheduler_report(scheduler, timer->target, timer->name) == NULL &&
+    const struct host *host = host_find(scheduler->hosts, timer->target);
+
+    return host != NULL && host->session_id != 0 && host_report(host, timer->name) == NULL &&
            scheduler_timer_lacks_run(scheduler, timer) &&
            !jobs_have_open_run(scheduler->jobs, timer->requirements->timer_starts);
 }

@@ -233,12 +233,12 @@ static void a_run_that_begins_with_a_drain_finishes_and_is_not_repeated(void **s
     world_done(&w);
 }
 
-/* The timer leaves "a" for "b", and its job finishes a run on "a". */
-static void moved_at_work(struct world *w)
+/* The timer leaves "a" for "b", and its job finishes a run on "a", whose clock is ahead by this time. */
+static void moved_at_work(struct world *w, uint64_t ahead_ms)
 {
     running(w, JOB);
     works(w, "a", 2, 2 * (uint64_t)HOUR + 1000);
-    w->wall_ms = 2 * (uint64_t)HOUR + 1500;
+    w->wall_ms = 2 * (uint64_t)HOUR + 1500 - ahead_ms;
     gets_metadata(w, "b", "role", "jobs");
     gets_metadata(w, "c", "role", "jobs");
     user_submits(w, "job.service", JOB "MachineMetadata=role=jobs\n", LOADED);
@@ -251,7 +251,7 @@ static void a_second_move_interrupts_no_last_run(void **state)
 {
     struct world w;
 
-    moved_at_work(&w);
+    moved_at_work(&w, 0);
     gets_metadata(&w, "b", "role", "web");
     assert_string_equal(placed_on(&w, "job.timer"), "c");
     succeeds(&w, "a", 2);
@@ -262,12 +262,14 @@ static void a_second_move_interrupts_no_last_run(void **state)
 
 static void a_last_run_on_a_lost_machine_is_repeated(void **state)
 {
-    struct world w;
+    for (uint64_t ahead_ms = 0; ahead_ms <= HOUR / 2; ahead_ms += HOUR / 2) {
+        struct world w;
 
-    moved_at_work(&w);
-    goes_elsewhere(&w);
-    assert_int_equal(resumes_from(&w), HOUR);
-    world_done(&w);
+        moved_at_work(&w, ahead_ms);
+        goes_elsewhere(&w);
+        assert_int_equal(resumes_from(&w), HOUR);
+        world_done(&w);
+    }
 }
 
 /* For example, the job was waiting for a unit that it requires. */
