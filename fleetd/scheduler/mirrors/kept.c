@@ -62,7 +62,7 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     struct strbuf reason = {0};
     struct strlist ids = {0};
     struct finding *finding;
-    bool is_better;
+    bool is_better, must_wait;
 
     if (best == NULL && out != NULL && find_record(scheduler, unit->name, UINT64_MAX) != NULL)
         out->depends_on_time = true; /* Its machine may join again. */
@@ -74,13 +74,16 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
                 (best->is_newer ||
                  (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
+    must_wait = is_better && registry_move_of(scheduler->registry, unit->name) != NULL;
     strbuf_addf(&reason,
                 "%s keeps %s, in .fleet-move-%" PRIu64
                 "-* beside the state directory or among Podman's volumes; ",
                 scheduler_hostname(scheduler, move_keeper(best)), describe(best), best->id);
     if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(best)))
         strbuf_add(&reason, "that machine is not trusted, so check the copy first; ");
-    if (is_better)
+    if (must_wait)
+        strbuf_add(&reason, "wait for the end of the unit's move, which may return to that copy");
+    else if (is_better)
         strbuf_addf(&reason,
                     "to run on that copy, without what the unit has written since: %s; to delete it: %s",
                     revert, clean);
@@ -92,16 +95,20 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
         if (copy == best)
             continue;
         strbuf_addf(&reason, "%s .fleet-move-%" PRIu64 "-* on %s",
-                    ids.count == 1 ? "; the same command deletes" : ",", copy->id,
-                    scheduler_hostname(scheduler, move_keeper(copy)));
+                    ids.count > 1 ? ","
+                    : must_wait   ? "; there is also"
+                                  : "; the same command deletes",
+                    copy->id, scheduler_hostname(scheduler, move_keeper(copy)));
         strlist_take(&ids, xasprintf("%" PRIu64, copy->id));
     }
     if (ids.count > 1)
         strbuf_addf(&reason, ", so look at all %zu copies first", ids.count);
     finding = findings_add(out, PROBLEM_OLD_DATA_KEPT, "", strbuf_take(&reason));
     finding->parts = ids;
-    finding->advice = is_better ? TAKE_PTR(revert) : NULL;
-    out->depends_on_time =
-        out->depends_on_time || copy_is_failing(scheduler_report(scheduler, unit->target, unit->name));
+    finding->advice = must_wait   ? problem_advice("fleetctl status %s", unit->name)
+                      : is_better ? TAKE_PTR(revert)
+                                  : NULL;
+    out->depends_on_time = out->depends_on_time || must_wait ||
+                           copy_is_failing(scheduler_report(scheduler, unit->target, unit->name));
     return true;
 }

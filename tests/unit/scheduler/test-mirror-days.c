@@ -567,8 +567,14 @@ static void test_a_failed_failover_that_has_written_needs_a_person(void **state)
     failover_fails(false);
     host("b")->writes++;
     lab.is_slow_to_start = true; /* A stop would not end. */
+    host("b")->delay_ms[MOVE_TASK_DIGEST] = 10000;
     opens_session(w, "a");
-    pass(60000);
+    for (unsigned ms = 0; ms < 60000; ms += STEP_MS) {
+        pass(STEP_MS);
+        /* A second move would be refused. */
+        if (registry_move_of(w->registry, DB) != NULL && problem(PROBLEM_OLD_DATA_KEPT) != NULL)
+            assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl status db.service");
+    }
     assert_int_equal(home(), 'b');
     assert_int_equal(host("b")->asked[MOVE_TASK_DIGEST], 1);
     assert_true(is_assigned(w, "b", DB));
