@@ -273,11 +273,15 @@ def stop_standbys(database: Database) -> None:
     wait_until(database.notices, DEADLINE_S, "the error", accept=lambda notices: "has no primary" in notices["primary"])
     assert database.ask(other, "SELECT pg_is_in_recovery()") == "t"
 
+    def ask_etcd(method: str, **fields: str) -> str:
+        return other.run(["curl", "-fskm9", "--noproxy", "*", "--cert", f"{runtime_directory(units[2])}/member.key", "-d",
+                          json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}),
+                          f"https://1.postgres-etcd.fleet.internal:15435/v3/kv/{method}"]).stdout
+
+    wait_until(lambda: json.loads(ask_etcd("range", key="/service/postgres/members/", range_end="/service/postgres/members0")),
+               DEADLINE_S, "etcd to forget the stopped members", accept=lambda members: members.get("count") == "1")
     # The stale standby gets the lock, as it would with an old view of etcd.
-    lock = {"key": "/service/postgres/leader", "value": "member" + units[2][len("postgres-member@")]}
-    other.run(["curl", "-fskm9", "--noproxy", "*", "--cert", f"{runtime_directory(units[2])}/member.key", "-d",
-               json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in lock.items()}),
-               "https://1.postgres-etcd.fleet.internal:15435/v3/kv/put"])
+    ask_etcd("put", key="/service/postgres/leader", value="member" + units[2][len("postgres-member@")])
     wait_until(lambda: "gives up the primary's lock" in other.journal(units[2]), DEADLINE_S, "the stale standby to refuse")
     database.shell(f"fleetctl start {units[0]} {units[1]}")
     database.wait_whole()
