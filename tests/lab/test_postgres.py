@@ -330,6 +330,32 @@ def test_a_standby_that_was_away_is_not_promoted_and_catches_up(cluster: Cluster
     outrun_an_old_primary(database)
 
 
+# For 20 s, new clients ask for TLS. It prints how many have got neither a response nor the end of their connection.
+NEW_CLIENTS = """
+import contextlib, select, socket, time
+waiting = []
+for _ in range(400):
+    with contextlib.suppress(ConnectionError):
+        client = socket.create_connection(("127.0.0.1", 5432))
+        client.send(bytes.fromhex("0000000804d2162f"))
+        waiting.append(client)
+    time.sleep(0.05)
+    waiting = list(set(waiting) - set(select.select(waiting, [], [], 0)[0]))
+end = time.monotonic() + 30
+print(sum(not select.select([client], [], [], max(0, end - time.monotonic()))[0] for client in waiting))
+"""
+
+
+@lab_test(tier="long")
+def test_no_new_client_hangs_when_the_primary_is_lost(cluster: Cluster) -> None:
+    database = Database.set_up(cluster)
+    primary, standby, _ = database.wait_whole()
+    database.times(primary)
+    primary.power_cut()
+    assert standby.run(["python3", "-c", NEW_CLIENTS], timeout=DEADLINE_S).stdout == "0\n"
+    database.wait_writes(time.time())
+
+
 def hang_etcd(database: Database) -> None:
     host = database.present[0]
     unit = database.unit_on(host, "etcd")
