@@ -94,18 +94,6 @@ bool registry_is_lost_version(const struct registry *registry, uint64_t version)
            (version < since + REGISTRY_VERSION_LEAP || version > registry->version);
 }
 
-const struct registry_machine *registry_first_unjoined(const struct registry *registry)
-{
-    const struct registry_machine *first = NULL;
-
-    for (const struct registry_machine *machine = registry->machines; machine != NULL;
-         machine = machine->hh.next)
-        if (machine->registered && machine->awaited && !machine->lost &&
-            (first == NULL || strcmp(machine->id, first->id) < 0))
-            first = machine;
-    return first;
-}
-
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal)
 {
     struct registry_machine *own;

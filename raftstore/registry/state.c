@@ -190,6 +190,18 @@ const struct registry_machine *const *registry_machines(const struct registry *b
     return registry->sorted_machines;
 }
 
+const struct registry_machine *registry_first_unjoined(const struct registry *registry)
+{
+    const struct registry_machine *first = NULL;
+
+    for (const struct registry_machine *machine = registry->machines; machine != NULL;
+         machine = machine->hh.next)
+        if (machine->registered && machine->awaited && !machine->lost &&
+            (first == NULL || strcmp(machine->id, first->id) < 0))
+            first = machine;
+    return first;
+}
+
 const struct registry_changes *registry_changes_peek(const struct registry *registry)
 {
     return &registry->changes;
