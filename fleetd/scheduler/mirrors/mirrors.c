@@ -139,8 +139,7 @@ static void review_home(const struct step *s, const struct registry_unit *owner)
         s->run->carried_version = home->reboot->version;
 }
 
-/* Whether a unit outside the group asks for a mirror of this data, as after a rename. It will continue this
- * one. */
+/* Whether a unit asks for a mirror of this data and has none, as after a rename or a split of the group. */
 static bool has_heir(const struct step *s)
 {
     const struct registry_unit *unit;
@@ -148,8 +147,10 @@ static bool has_heir(const struct step *s)
     REGISTRY_FOREACH (unit, s->scheduler->registry, INDEX_MIRRORED, "")
         if (state_overlaps(&unit->requirements->state.directories, &s->mirror->group.directories)) {
             const struct registry_home *home = registry_binding(s->scheduler->registry, unit);
+            const struct registry_move *own = registry_mirror_of(s->scheduler->registry, unit->name);
 
-            if (home != NULL && streq(home->machine_id, s->mirror->from))
+            if (home != NULL && streq(home->machine_id, s->mirror->from) &&
+                (own == NULL || !mirror_has_data(own, s->mirror->from, &s->mirror->group.directories)))
                 return true;
         }
     return false;
@@ -232,7 +233,7 @@ static bool is_compared(const struct step *s)
 static void review_replaced(const struct step *s)
 {
     const struct registry_move *first = next_sibling(s, NULL, MOVE_MIRRORING);
-    bool is_succeeded = first != NULL && is_compared(s), has_more = false;
+    bool is_succeeded = first != NULL && is_compared(s) && !has_heir(s), has_more = false;
 
     for (const struct registry_move *successor = first; successor != NULL;
          successor = next_sibling(s, successor, MOVE_MIRRORING)) {

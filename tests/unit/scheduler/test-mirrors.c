@@ -686,6 +686,31 @@ static void test_a_disputed_home_holds_up_no_unit_that_has_parted_from_it(void *
     assert_int_equal(registry_move(w->registry, shared)->phase, MOVE_REPLACED);
 }
 
+static void test_a_shared_copy_stays_for_a_part_that_gets_no_mirror(void **state)
+{
+    const struct registry_move *own;
+    uint64_t shared;
+
+    begin(MANUAL);
+    user_applies(w, "files.service", DATA("files") EVERY_10S WITH_DB);
+    pass(25000);
+    shared = mirror()->id;
+    user_submits(w, "on-b.service", PLAIN "[X-Fleet]\nMachineID=bbbbbbbb\nConflicts=files.service\n",
+                 LAUNCHED);
+    user_submits(w, "on-c.service", PLAIN "[X-Fleet]\nMachineID=cccccccc\nConflicts=files.service\n",
+                 LAUNCHED);
+    user_applies(w, "files.service", DATA("files") EVERY_10S);
+    pass(60000);
+    own = registry_mirror_of(w->registry, DB);
+    assert_true(own->id != shared && copy_on(own->to, own->id)->rounds > 0);
+    assert_null(registry_mirror_of(w->registry, "files.service"));
+    assert_non_null(registry_move(w->registry, shared));
+    user_applies(w, "on-c.service", PLAIN "[X-Fleet]\nMachineID=cccccccc\n");
+    pass(60000);
+    assert_non_null(registry_mirror_of(w->registry, "files.service"));
+    assert_null(registry_move(w->registry, shared));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -707,6 +732,7 @@ int main(void)
         TEST(test_slow_rounds_are_one_problem),
         TEST(test_a_reboot_moves_no_disputed_home),
         TEST(test_a_disputed_home_holds_up_no_unit_that_has_parted_from_it),
+        TEST(test_a_shared_copy_stays_for_a_part_that_gets_no_mirror),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
