@@ -74,7 +74,7 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
                 (best->is_newer ||
                  (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
-    must_wait = is_better && registry_move_of(scheduler->registry, unit->name) != NULL;
+    must_wait = registry_move_of(scheduler->registry, unit->name) != NULL;
     strbuf_addf(&reason,
                 "%s keeps %s, in .fleet-move-%" PRIu64
                 "-* beside the state directory or among Podman's volumes; ",
@@ -82,7 +82,7 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(best)))
         strbuf_add(&reason, "that machine is not trusted, so check the copy first; ");
     if (must_wait)
-        strbuf_add(&reason, "wait for the end of the unit's move, which may return to that copy");
+        strbuf_add(&reason, "wait for the end of the unit's move, which may need that copy");
     else if (is_better)
         strbuf_addf(&reason,
                     "to run on that copy, without what the unit has written since: %s; to delete it: %s",

@@ -544,15 +544,26 @@ static void failover_fails(bool is_leader)
     assert_int_equal(home(), 'b');
 }
 
+/* A second move would be refused, and the return needs the kept copy. */
+static void pass_with_a_return(unsigned total_ms)
+{
+    for (unsigned ms = 0; ms < total_ms; ms += STEP_MS) {
+        pass(STEP_MS);
+        if (registry_move_of(w->registry, DB) != NULL && problem(PROBLEM_OLD_DATA_KEPT) != NULL)
+            assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl status db.service");
+    }
+}
+
 static void home_returns(bool was_leader)
 {
     failover_fails(was_leader);
     lab.is_slow_to_start = true;
     opens_session(w, "a");
-    pass(10000);
+    pass_with_a_return(10000);
     assert_int_equal(home(), 'b'); /* That machine has not reported the stop. */
     lab.is_slow_to_start = false;
-    pass(5000);
+    host("b")->delay_ms[MOVE_TASK_DIGEST] = 10000;
+    pass_with_a_return(15000);
     assert_true(is_assigned(w, "a", DB));
     assert_int_equal(last_move()->kind, MOVE_REVERT);
 }
@@ -569,12 +580,7 @@ static void test_a_failed_failover_that_has_written_needs_a_person(void **state)
     lab.is_slow_to_start = true; /* A stop would not end. */
     host("b")->delay_ms[MOVE_TASK_DIGEST] = 10000;
     opens_session(w, "a");
-    for (unsigned ms = 0; ms < 60000; ms += STEP_MS) {
-        pass(STEP_MS);
-        /* A second move would be refused. */
-        if (registry_move_of(w->registry, DB) != NULL && problem(PROBLEM_OLD_DATA_KEPT) != NULL)
-            assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl status db.service");
-    }
+    pass_with_a_return(60000);
     assert_int_equal(home(), 'b');
     assert_int_equal(host("b")->asked[MOVE_TASK_DIGEST], 1);
     assert_true(is_assigned(w, "b", DB));
