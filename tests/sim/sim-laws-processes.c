@@ -201,7 +201,7 @@ static bool is_kept_by_restore(const struct history *history, const struct versi
     const struct registry_unit *unit = registry_unit(laws.truth, history->unit);
     const struct registry_copy *kept = unit != NULL ? registry_kept_copy(unit) : NULL;
 
-    return kept != NULL && streq(kept->machine_id, host->machine_id) &&
+    return kept != NULL && streq(kept->machine_id, host->machine_id) && version->version > unit->generation &&
            registry_is_lost_version(laws.truth, version->version);
 }
 
