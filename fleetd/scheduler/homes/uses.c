@@ -88,7 +88,7 @@ static enum home_stage reported_stage(const struct scheduler *scheduler, const s
 {
     const struct scheduler_report *report = scheduler_report(scheduler, home->machine_id, unit->name);
 
-    if (copy_had_process(report, unit))
+    if (copy_had_process(report, unit) || (home->stage == HOME_BOOTED && report != NULL))
         return HOME_USED;
     if (may_be_writing(report)) /* The report may still have the exit status of the start before. */
         return home->stage;

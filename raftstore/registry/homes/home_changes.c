@@ -323,6 +323,8 @@ static void learn(struct registry *registry, const Fleet__HomeChange *change)
     } else if (change->step == FLEET__HOME_STEP__HOME_STEP_STARTED) {
         home->stage = HOME_USED;
         gather_users(registry, home, NULL);
+    } else if (home->stage == HOME_BOOTED) {
+        return;
     } else if (change->step == FLEET__HOME_STEP__HOME_STEP_NOT_STARTED && unit != NULL &&
                unit->generation == change->since) {
         home->stage = HOME_EMPTY;

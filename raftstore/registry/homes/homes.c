@@ -9,7 +9,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "raftstore/registry/applications.h"
-#include "raftstore/registry/homes/lost_uses.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
@@ -421,26 +420,9 @@ void registry_home_note_run(struct registry *registry, const struct registry_uni
         registry_home_set(registry, unit->name, unit->target);
 }
 
-/* Whether the unit's first start waits, because another machine may have used the data before a restore. */
-static bool awaits_lost_data(const struct registry *registry, const struct registry_unit *unit,
-                             const struct registry_home *home)
-{
-    if (registry->level < FEATURE_LEVEL_LASTING_DOUBTS)
-        return false;
-    if (!unit->requirements->has_machine_id && registry_first_unjoined(registry) != NULL)
-        return true;
-    for (size_t i = 0; i <= home->data.count; i++) {
-        const struct lost_use *use =
-            name_map_get(&registry->lost_uses, i < home->data.count ? home->data.items[i] : home->unit);
-
-        if (use != NULL && !lost_use_is_settled(use) && !streq(use->machine_id, home->machine_id))
-            return true;
-    }
-    return false;
-}
-
 void registry_homes_note_boot(struct registry *registry, const char *machine_id)
 {
+    const bool may_await_data = registry->lost_since != 0 && registry->level >= FEATURE_LEVEL_LASTING_DOUBTS;
     const struct registry_unit *unit;
 
     if (registry->level < FEATURE_LEVEL_NEW_HOMES)
@@ -454,9 +436,8 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
             strlist_add(&registry->changes.units, unit->name); /* It restarts, so it gets its lease. */
             registry->has_new_files = true;
         }
-        if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id) &&
-            !awaits_lost_data(registry, unit, home)) {
-            home->stage = HOME_USED;
+        if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id)) {
+            home->stage = may_await_data ? HOME_BOOTED : HOME_USED;
             registry_home_changed(registry, unit->name);
         }
     }
@@ -556,7 +537,7 @@ int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord
     struct registry_home *home;
 
     if (find(registry, message->unit) != NULL || strlen(message->machine_id) >= MACHINE_ID_SIZE ||
-        message->n_directories > STATE_DIRECTORIES_MAX || message->stage > HOME_EMPTY ||
+        message->n_directories > STATE_DIRECTORIES_MAX || message->stage > HOME_BOOTED ||
         strlen(message->rival_id) >= MACHINE_ID_SIZE || message->rival_cause >= RIVAL_CAUSE_COUNT)
         return err_set(err, -EBADMSG, "the snapshot has an invalid home of a unit");
     home = NEW0(struct registry_home);

@@ -22,9 +22,10 @@ struct requirements;
 
 /* Snapshots have these numbers. */
 enum home_stage {
-    HOME_USED,  /* The machine may have data. This stage is final. */
-    HOME_NEW,   /* The machine has not reported the unit's first start yet. */
-    HOME_EMPTY, /* Each start so far has failed before the first process. The unit may go elsewhere. */
+    HOME_USED,   /* The machine may have data. This stage is final. */
+    HOME_NEW,    /* The machine has not reported the unit's first start yet. */
+    HOME_EMPTY,  /* Each start so far has failed before the first process. The unit may go elsewhere. */
+    HOME_BOOTED, /* After a restore: a boot may hide a first start, or the unit still waits for its data. */
 };
 
 /* Why a user must choose between a home and its rival. Snapshots have these numbers. */

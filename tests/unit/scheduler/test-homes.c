@@ -639,8 +639,8 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
 {
     struct world w;
 
-    for (unsigned i = 0; i < 8; i++) {
-        const bool had_data = i % 2, boots_before_the_join = i >= 4;
+    for (unsigned i = 0; i < 12; i++) {
+        const bool had_data = i % 2, boots_early = i >= 4;
         uint64_t backup;
 
         three_machines(&w);
@@ -650,10 +650,12 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
         advance(&w, 3 * TTL_MS);
         user_submits(&w, DB, STICKY, i % 4 < 2 ? LAUNCHED : LOADED);
         joins_with_use(&w, "c", 0);
-        if (boots_before_the_join)
+        if (i >= 8)
+            registers(&w, "b", NULL); /* It has not reported its uses yet. */
+        if (boots_early)
             registers_boot(&w, "a");
         assert_reason(&w, DB, "waits until all machines have joined");
-        if (had_data && !boots_before_the_join)
+        if (had_data && !boots_early)
             leads(&w); /* Until "a" calls, the registry has the use, but no rival. */
         joins_with_use(&w, "b", backup + had_data);
         assert_int_equal(is_assigned(&w, "a", DB), !had_data);
@@ -671,6 +673,25 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
         }
         world_done(&w);
     }
+}
+
+static void test_a_boot_may_hide_a_first_start_after_a_restore(void **state)
+{
+    struct world w;
+
+    with_podman(&w);
+    raise_level(&w);
+    restore_on_a(&w);
+    opens_session(&w, "a");
+    user_submits(&w, DB, STICKY, LAUNCHED);
+    joins_with_use(&w, "b", 0);
+    joins_with_use(&w, "c", 0);
+    assert_true(is_assigned(&w, "a", DB));
+    registers_boot(&w, "a");
+    refuses(&w, "a", DB, "inactive");
+    advance(&w, 1000);
+    assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_USED);
+    world_done(&w);
 }
 
 static void test_a_new_leader_knows_the_data_of_a_lost_machine(void **state)
@@ -1135,6 +1156,7 @@ int main(void)
         cmocka_unit_test(test_a_backup_of_an_older_level_is_verified),
         cmocka_unit_test(test_only_a_home_can_say_that_its_data_has_left),
         cmocka_unit_test(test_a_unit_that_the_backup_lacks_does_not_start_empty),
+        cmocka_unit_test(test_a_boot_may_hide_a_first_start_after_a_restore),
         cmocka_unit_test(test_a_new_leader_knows_the_data_of_a_lost_machine),
         cmocka_unit_test(test_a_machine_stores_few_uses_and_only_once),
         cmocka_unit_test(test_no_unit_returns_to_a_home_that_may_be_empty),
