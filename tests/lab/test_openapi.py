@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The OpenAPI description and real hosts: each operation but one succeeds, mostly for fleetctl. python3-jsonschema checks all
+"""The OpenAPI description and real hosts: each operation but two succeeds, mostly for fleetctl. python3-jsonschema checks all
 requests and responses (harness/api_recorder.py)."""
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ FILES = {
     "web@.service": "[Service]\nExecStart=/usr/bin/python3 -m http.server 80%i\nLoadCredential=password\nMemoryLow=10M\n"
                     "[X-Fleet]\nReplicas=2\nUpdateWatchSec=1s\nAnnounce=http:80%i\nLabels=app=shop\n",
     "db.service": "[Service]\nExecStart=/bin/sleep infinity\nExecStartPre=/bin/ls %Y/small %Y/large\nStateDirectory=db\n",
+    "charts.service": "[Service]\nExecStart=/usr/bin/python3 -m http.server 9000\n[X-Fleet]\nAnnounce=http:9000\nViewerPort=9000\n",
     "agent.service": "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nGlobal=true\n",
     "backup.service": "[Service]\nType=oneshot\nExecStart=/bin/echo done\n",
     "backup.timer": "[Timer]\nOnCalendar=*:*:0/5\nAccuracySec=1s\n",
@@ -39,7 +40,7 @@ fleetctl journal db && fleetctl journal db agent && fleetctl kill --signal=CONT 
 echo changed >shop/small; fleetctl diff shop || test $? = 1; fleetctl apply shop
 echo other | fleetctl set-credential password
 fleetctl list-credentials && fleetctl list-rollouts && fleetctl history db && fleetctl cat --revision=1 db && fleetctl rollback db
-fleetctl run --wait --keep --unit=job echo text && echo text | fleetctl run --pipe cat
+fleetctl run --wait --keep --unit=job echo text && echo text | fleetctl run --pipe cat >echoed && grep -x text echoed
 fleetctl list-runs && fleetctl list-timers && fleetctl events && fleetctl is-system-running --wait
 for what in --lose=node2 --drain=node3 --lose-any shop; do fleetctl plan $what || test $? = 1; done
 fleetctl reboot --dry-run --allow-downtime node2 && fleetctl list-reboots
@@ -54,6 +55,7 @@ fleetctl notify backup --unit=db && fleetctl list-notices && fleetctl list-data 
 fleetctl list-mirrors
 api POST /fleet/v1/urls/db.service '{}'
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
+api GET /fleet/v1/viewer-streams && upgrade /fleet/v1/viewer-streams '{"service": "charts", "port": 9000}'
 for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done
 api GET /fleet/v1/applications/$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
@@ -71,6 +73,8 @@ fleetctl destroy web@ && fleetctl remove-credential password
 """
 PRELUDE = f"""set -e; cd /root; export FLEETCTL_ENDPOINT=unix://{SOCKET}
 api() {{ curl -sSf --unix-socket {SOCKET} -X "$1" "http://fleet$2" -H 'Content-Type: application/json' ${{3:+-d "$3"}}; }}
+upgrade() {{ curl -si --unix-socket {SOCKET} "http://fleet$1" -H 'Connection: Upgrade' -H 'Upgrade: fleet-stream/1' --json "$2" |
+    grep '^HTTP/1.1 101'; }}
 """
 # Only a unit of the cluster can make a claim, so that unit runs its own recorder.
 CLAIM = f"""/root/recorder /run/claim.sock /root/openapi.json >>{RECORDS} &

@@ -102,6 +102,8 @@ class Handler(BaseHTTPRequestHandler):
             self.send_header(name, value)
         self.end_headers()
         self.wfile.write(content)
+        if response.status == http.HTTPStatus.SWITCHING_PROTOCOLS:  # It passes no frames.
+            self.close_connection = True
 
     do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = forward
 
