@@ -21,7 +21,8 @@ FILES = {
     "web@.service": "[Service]\nExecStart=/usr/bin/python3 -m http.server 80%i\nLoadCredential=password\nMemoryLow=10M\n"
                     "[X-Fleet]\nReplicas=2\nUpdateWatchSec=1s\nAnnounce=http:80%i\nLabels=app=shop\n",
     "db.service": "[Service]\nExecStart=/bin/sleep infinity\nExecStartPre=/bin/ls %Y/small %Y/large\nStateDirectory=db\n",
-    "charts.service": "[Service]\nExecStart=/usr/bin/python3 -m http.server 9000\n[X-Fleet]\nAnnounce=http:9000\nViewerPort=9000\n",
+    "charts.service": "[Service]\nExecStart=/usr/bin/python3 -m http.server 9000\n"
+                      "[X-Fleet]\nAnnounce=http:9000\nViewerPort=9000\n",
     "agent.service": "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nGlobal=true\n",
     "backup.service": "[Service]\nType=oneshot\nExecStart=/bin/echo done\n",
     "backup.timer": "[Timer]\nOnCalendar=*:*:0/5\nAccuracySec=1s\n",
