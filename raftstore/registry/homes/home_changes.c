@@ -318,13 +318,12 @@ static void learn(struct registry *registry, const Fleet__HomeChange *change)
         if (change->to[0] != '\0' && strlen(change->to) < MACHINE_ID_SIZE)
             registry_home_set_rival(registry, home, change->to,
                                     registry_restore_cause(registry, home, change->to));
-    } else if (home->stage == HOME_USED || !streq(home->machine_id, change->from)) {
+    } else if (home->stage == HOME_USED || !streq(home->machine_id, change->from) ||
+               (home->stage == HOME_BOOTED && change->step != FLEET__HOME_STEP__HOME_STEP_STARTED)) {
         return;
     } else if (change->step == FLEET__HOME_STEP__HOME_STEP_STARTED) {
         home->stage = HOME_USED;
         gather_users(registry, home, NULL);
-    } else if (home->stage == HOME_BOOTED) {
-        return;
     } else if (change->step == FLEET__HOME_STEP__HOME_STEP_NOT_STARTED && unit != NULL &&
                unit->generation == change->since) {
         home->stage = HOME_EMPTY;
