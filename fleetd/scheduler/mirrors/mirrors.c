@@ -139,7 +139,17 @@ static void review_home(const struct step *s, const struct registry_unit *owner)
         s->run->carried_version = home->reboot->version;
 }
 
-/* Whether a unit asks for a mirror of this data and has none, as after a rename or a split of the group. */
+static bool has_other_mirror(const struct step *s, const struct strlist *data)
+{
+    for (const struct registry_move *other = next_sibling(s, NULL, MOVE_MIRRORING); other != NULL;
+         other = next_sibling(s, other, MOVE_MIRRORING))
+        if (other != s->mirror && state_overlaps(&other->group.directories, data))
+            return true;
+    return false;
+}
+
+/* Whether a unit asks for a mirror of data that only this one has, as after a rename or a split of the group.
+ * The unit need not have started yet. */
 static bool has_heir(const struct step *s)
 {
     const struct registry_unit *unit;
@@ -147,10 +157,9 @@ static bool has_heir(const struct step *s)
     REGISTRY_FOREACH (unit, s->scheduler->registry, INDEX_MIRRORED, "")
         if (state_overlaps(&unit->requirements->state.directories, &s->mirror->group.directories)) {
             const struct registry_home *home = registry_binding(s->scheduler->registry, unit);
-            const struct registry_move *own = registry_mirror_of(s->scheduler->registry, unit->name);
 
             if (home != NULL && streq(home->machine_id, s->mirror->from) &&
-                (own == NULL || !mirror_has_data(own, s->mirror->from, &s->mirror->group.directories)))
+                !has_other_mirror(s, &unit->requirements->state.directories))
                 return true;
         }
     return false;
@@ -233,7 +242,7 @@ static bool is_compared(const struct step *s)
 static void review_replaced(const struct step *s)
 {
     const struct registry_move *first = next_sibling(s, NULL, MOVE_MIRRORING);
-    bool is_succeeded = first != NULL && is_compared(s) && !has_heir(s), has_more = false;
+    bool is_succeeded = first != NULL && is_compared(s), has_more = false;
 
     for (const struct registry_move *successor = first; successor != NULL;
          successor = next_sibling(s, successor, MOVE_MIRRORING)) {
@@ -245,6 +254,7 @@ static void review_replaced(const struct step *s)
         else if (s->run->condition == DATA_SOUND) /* The data may still go back before its first copy. */
             s->run->knows_condition = false;
     }
+    is_succeeded = is_succeeded && !has_heir(s);
     if ((is_succeeded && s->run->condition == DATA_SOUND && !has_more) ||
         attempt_machine_is_removed(s->scheduler, s->mirror->to))
         propose_phase(s, MOVE_OBSOLETE);
