@@ -409,6 +409,10 @@ void registry_mirrors_commit_move(struct registry *registry, struct registry_mov
 /* The part of registry_check_target() that other moves do not change. */
 int registry_check_machine(const struct registry *registry, const struct move_group *group, const char *to,
                            struct err *err);
+/* A move has made the mirror's copy of its directories obsolete. If the group has split since the last round,
+ * the copy may be the only one of other directories. It is then kept, under the names of their units. */
+void registry_mirror_supersede(struct registry *registry, struct registry_move *mirror,
+                               const struct move_group *moved);
 /* The home's data is deleted (MOVE_OBSOLETE), or a user leaves it without a move (MOVE_KEPT). */
 void registry_mirrors_end(struct registry *registry, const struct registry_home *home, enum move_phase phase);
 /* Outdates the copies of the data that the job may have migrated. Their 'reason' names it. */

@@ -26,11 +26,15 @@ bool mirror_has_data(const struct registry_move *mirror, const char *machine_id,
     return streq(mirror->from, machine_id) && state_overlaps(&mirror->group.directories, data);
 }
 
+static bool has_home(const struct registry *registry, const char *unit)
+{
+    return registry_unit(registry, unit) != NULL && registry_recorded_home(registry, unit) != NULL;
+}
+
 bool mirror_is_left(const struct registry *registry, const struct registry_move *mirror)
 {
     for (size_t i = 0; i < mirror->group.units.count && mirror->phase == MOVE_MIRRORING; i++)
-        if (registry_unit(registry, mirror->group.units.items[i]) != NULL &&
-            registry_recorded_home(registry, mirror->group.units.items[i]) != NULL)
+        if (has_home(registry, mirror->group.units.items[i]))
             return false;
     return mirror->phase == MOVE_MIRRORING || mirror->phase == MOVE_KEPT;
 }
@@ -181,6 +185,25 @@ int registry_apply_change_mirror(struct registry *registry, const Fleet__ChangeM
     return 0;
 }
 
+void registry_mirror_supersede(struct registry *registry, struct registry_move *mirror,
+                               const struct move_group *moved)
+{
+    _cleanup_(strlist_done) struct strlist rest = {0};
+
+    if (registry->level < FEATURE_LEVEL_RETURNS || can_go_on(mirror, moved, mirror->to)) {
+        set_phase(registry, mirror, MOVE_OBSOLETE);
+        return;
+    }
+    set_phase(registry, mirror, MOVE_KEPT);
+    mirror->is_newer = false; /* No revert can install the rest of a copy. */
+    for (size_t i = 0; i < mirror->group.units.count; i++)
+        if (!strlist_has(&moved->units, mirror->group.units.items[i]) &&
+            has_home(registry, mirror->group.units.items[i]))
+            strlist_add(&rest, mirror->group.units.items[i]);
+    if (rest.count > 0)
+        strlist_copy(&mirror->group.units, &rest);
+}
+
 void registry_mirrors_commit_move(struct registry *registry, struct registry_move *move)
 {
     struct registry_move *mirror, *followed = NULL;
@@ -189,7 +212,7 @@ void registry_mirrors_commit_move(struct registry *registry, struct registry_mov
         if (!mirror_is_in_use(mirror) || !mirror_has_data(mirror, move->from, &move->group.directories))
             continue;
         if (mirror->id != move->mirror_id || mirror->phase != MOVE_MIRRORING || move_is_failover(move)) {
-            set_phase(registry, mirror, MOVE_OBSOLETE);
+            registry_mirror_supersede(registry, mirror, &move->group);
             continue;
         }
         followed = mirror;

@@ -155,12 +155,12 @@ static void abandon(struct registry *registry, struct registry_move *move, const
 }
 
 /* A revert has made the copy the unit's data. A mirror has further files. */
-static void use_up(struct registry *registry, uint64_t kept_id)
+static void use_up(struct registry *registry, const struct registry_move *revert)
 {
-    struct registry_move *kept = (struct registry_move *)registry_move(registry, kept_id);
+    struct registry_move *kept = (struct registry_move *)registry_move(registry, revert->mirror_id);
 
     if (kept != NULL && move_is_mirror(kept))
-        kept->phase = MOVE_OBSOLETE;
+        registry_mirror_supersede(registry, kept, &revert->group);
     else if (kept != NULL)
         registry_move_forget(registry, kept);
 }
@@ -184,7 +184,7 @@ static void advance(struct registry *registry, struct registry_move *move, const
 {
     take_findings(move, command);
     if (command->phase == MOVE_RETIRING && move->kind == MOVE_REVERT)
-        use_up(registry, move->mirror_id);
+        use_up(registry, move);
     registry_move_set_phase(registry, move, (enum move_phase)command->phase, command->reason);
     if (command->phase == MOVE_INSTALLING) {
         move->loss_ms = command->loss_ms;

@@ -202,15 +202,26 @@ static bool has_successor(const struct registry_move *mirror)
     return false;
 }
 
-/* After a rename. */
+static bool has_other_mirror(const struct registry_move *mirror, const char *unit)
+{
+    for (const struct registry_move *other = registry_mirrors(sim_truth()); other != NULL;
+         other = other->next)
+        if (other != mirror && other->phase == MOVE_MIRRORING && streq(other->from, mirror->from) &&
+            swarm_writes(unit, other))
+            return true;
+    return false;
+}
+
+/* Whether a unit asks for a mirror of data that only this one has: after a rename, or a split of the group.
+ */
 static bool has_heir(const struct registry_move *mirror)
 {
     const struct registry_unit *unit;
 
     REGISTRY_FOREACH (unit, sim_truth(), INDEX_MIRRORED, "")
-        if (!strlist_has(&mirror->group.units, unit->name) && swarm_writes(unit->name, mirror) &&
-            registry_binding(sim_truth(), unit) != NULL &&
-            streq(registry_binding(sim_truth(), unit)->machine_id, mirror->from))
+        if (swarm_writes(unit->name, mirror) && registry_binding(sim_truth(), unit) != NULL &&
+            streq(registry_binding(sim_truth(), unit)->machine_id, mirror->from) &&
+            !has_other_mirror(mirror, unit->name))
             return true;
     return false;
 }
@@ -231,11 +242,21 @@ static bool was_unwanted(const struct registry_move *mirror)
     return !has_heir(mirror);
 }
 
+/* A move has taken only a part of the mirror's group. */
+static bool is_left_behind(const struct registry_move *mirror)
+{
+    for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
+        if (move->phase == MOVE_INSTALLING && mirror_has_data(mirror, move->from, &move->group.directories))
+            return has_heir(mirror);
+    return false;
+}
+
 static void check_obsolete(const struct registry_move *mirror, enum move_phase before)
 {
     const struct sim_host *host = sim_host_by_id(mirror->to);
 
-    if (swarm_slot(mirror->id, mirror->to)->has_copy && !was_cleaned() && !has_successor(mirror) &&
+    if (swarm_slot(mirror->id, mirror->to)->has_copy && !was_cleaned() &&
+        (!has_successor(mirror) || is_left_behind(mirror)) &&
         laws.hosts[host->index].removed_version < mirror->id &&
         (before == MOVE_KEPT || !was_unwanted(mirror)))
         sim_fail("law 41: the only copy of %s, on %s, is given up", move_unit(mirror), host->name);
@@ -552,7 +573,8 @@ static bool is_left_over(const struct registry_move *mirror)
             mirror_has_data(other, mirror->from, &mirror->group.directories))
             has_successor = has_successor || !slot->has_copy || sim.now_ms - slot->moment_ms > ROUND_MS;
     }
-    return mirror->phase == MOVE_REPLACED && !has_successor && swarm_is_up(mirror->to); /* As for OBSOLETE. */
+    return mirror->phase == MOVE_REPLACED && !has_successor && !has_heir(mirror) &&
+           swarm_is_up(mirror->to); /* As for OBSOLETE. */
 }
 
 const char *swarm_mirrors_lack(void)

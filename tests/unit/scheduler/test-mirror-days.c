@@ -382,28 +382,54 @@ static void test_the_loss_does_not_grow_while_nothing_runs(void **state)
     assert_in_range(failover_judge(w->scheduler, mirror(), true).loss_ms, 5000, 15000);
 }
 
-static void test_older_data_runs_and_the_newer_copy_can_be_taken(void **state)
+static void user_reverts(uint64_t kept_id)
 {
     Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    begin(AUTOMATIC);
-    body.kept_id = mirror()->id;
-    home_boots_with(DATA_OLDER, true);
-    assert_int_equal(home(), 'a');
-    assert_string_equal(records(), "kb mc");
-    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "fleetctl clean --what=moved db.service");
-    assert_piece(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl move db.service --kept=");
+    body.kept_id = kept_id;
     body.unit = (char *)DB;
     body.to = machine_of(w, "b")->id;
     body.kind = MOVE_REVERT;
     command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
     command.change_move = &body;
     applies(w, &command);
+}
+
+static void test_older_data_runs_and_the_newer_copy_can_be_taken(void **state)
+{
+    uint64_t kept_id;
+
+    begin(AUTOMATIC);
+    kept_id = mirror()->id;
+    home_boots_with(DATA_OLDER, true);
+    assert_int_equal(home(), 'a');
+    assert_string_equal(records(), "kb mc");
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "fleetctl clean --what=moved db.service");
+    assert_piece(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl move db.service --kept=");
+    user_reverts(kept_id);
     pass(15000);
     assert_true(is_assigned(w, "b", DB));
-    assert_null(registry_move(w->registry, body.kept_id));
+    assert_null(registry_move(w->registry, kept_id));
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-a keeps the data that a kept copy has replaced");
+}
+
+static void test_a_revert_keeps_the_copy_of_a_unit_that_has_left_the_group(void **state)
+{
+    uint64_t kept_id;
+
+    begin(AUTOMATIC);
+    user_applies(w, "files.service", DATA("files") EVERY_10S WITH_DB);
+    pass(25000);
+    kept_id = mirror()->id;
+    home_boots_with(DATA_OLDER, true);
+    user_applies(w, "files.service", DATA("files") EVERY_10S);
+    pass(25000);
+    user_reverts(kept_id);
+    pass(15000);
+    assert_true(is_assigned(w, "b", DB) && is_assigned(w, "a", "files.service"));
+    assert_non_null(registry_move(w->registry, kept_id));
+    assert_string_equal(move_unit(registry_move(w->registry, kept_id)), "files.service");
 }
 
 static void test_the_advice_names_the_first_of_two_newer_copies(void **state)
@@ -623,6 +649,7 @@ int main(void)
         TEST(test_bad_data_does_not_fail_over_to_a_damaged_copy),
         TEST(test_the_loss_does_not_grow_while_nothing_runs),
         TEST(test_older_data_runs_and_the_newer_copy_can_be_taken),
+        TEST(test_a_revert_keeps_the_copy_of_a_unit_that_has_left_the_group),
         TEST(test_the_advice_names_the_first_of_two_newer_copies),
         TEST(test_the_mirror_of_a_stopped_unit_stays_beside_a_timer),
         TEST(test_the_first_copy_of_a_move_does_not_join_the_rounds),

@@ -711,6 +711,39 @@ static void test_a_shared_copy_stays_for_a_part_that_gets_no_mirror(void **state
     assert_null(registry_move(w->registry, shared));
 }
 
+/* The new unit has not started, and so is in no group. */
+static void test_no_replaced_copy_stays_for_data_that_has_a_mirror(void **state)
+{
+    begin(MANUAL);
+    user_submits(w, "new.service", MANUAL, INACTIVE);
+    falls_silent(w, "b");
+    pass(120000);
+    opens_session(w, "b");
+    pass(30000);
+    assert_null(registry_mirror_of(w->registry, "new.service"));
+    assert_string_equal(records(), "mc");
+}
+
+static void test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group(void **state)
+{
+    uint64_t shared;
+
+    begin(MANUAL);
+    user_applies(w, "files.service", DATA("files") EVERY_10S WITH_DB);
+    pass(25000);
+    shared = mirror()->id;
+    falls_silent(w, "a");
+    pass(LOST_MS);
+    user_destroys(w, "files.service");
+    user_submits(w, "files.service", DATA("files") EVERY_10S, LAUNCHED);
+    is_confirmed_lost(w, "a");
+    user_moves(MOVE_TAKEOVER, "b");
+    pass(60000);
+    assert_true(is_assigned(w, "b", DB));
+    assert_string_equal(records(), "kb mc");
+    assert_string_equal(move_unit(registry_move(w->registry, shared)), "files.service");
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -733,6 +766,8 @@ int main(void)
         TEST(test_a_reboot_moves_no_disputed_home),
         TEST(test_a_disputed_home_holds_up_no_unit_that_has_parted_from_it),
         TEST(test_a_shared_copy_stays_for_a_part_that_gets_no_mirror),
+        TEST(test_no_replaced_copy_stays_for_data_that_has_a_mirror),
+        TEST(test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
