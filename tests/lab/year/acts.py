@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import shutil
 import subprocess
 import time
@@ -613,12 +614,21 @@ def reach_another_application(judge: Judge) -> None:
 
 @act(seeds="112233")
 def read_metrics(judge: Judge) -> None:
-    def count() -> list[str]:
-        query = "count(timestamp(fleet_machine_used_memory_bytes) > time() - 30) + sum(up{job='proxies'})"
-        said = judge.site.shell(f'curl -sfm20 metrics.fleet.internal:9090/api/v1/query --data-urlencode "query={query}" || true')
-        return [series["value"][1] for series in json.loads(said)["data"]["result"]] if said else []
+    def ask(path: str, *options: str) -> str:
+        return judge.site.shell(f"curl -sSfm20 metrics.fleet.internal:9090/api/v1/{path} {shlex.join(options)} 2>&1 || true")
 
-    judge.require(3, holds_within(RECOVER_S, lambda: count() == ["6"]), "metrics does not follow three machines and proxies")
+    def machines(query: str) -> list[str]:
+        said = ask("query", "--data-urlencode", f"query={query}")
+        return sorted(one["metric"]["machine"] for one in json.loads(said)["data"]["result"]) if said[:1] == "{" else [said]
+
+    def follows() -> bool:
+        found[:] = map(machines, ("timestamp(fleet_machine_used_memory_bytes) > time() - 30", "up{job='proxies'} == 1"))
+        return found == [servers, servers]
+
+    servers = sorted(host.name for host in judge.site.servers)
+    found: list[list[str]] = []
+    if not holds_within(RECOVER_S, follows):
+        judge.require(3, False, f"metrics has the machines {found[0]} and the proxies {found[1]}: {ask('targets?state=active')}")
 
 
 @act(seeds="1")
