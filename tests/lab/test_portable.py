@@ -232,11 +232,14 @@ def test_tarball_and_debian_package_replace_each_other(lab: Lab) -> None:
     run(host, "dpkg -i fleetd_*.deb && echo 'metadata = own=yes' >/etc/fleet/fleet.conf")
     cluster = form_cluster([host])
     cluster.ctl(host, "start", write_service(host, "on-all.service", {"Global": "yes", "ExecHealthCheck": "/bin/true"}))
+    conffiles = run(host, "dpkg-deb --info fleetd_*.deb conffiles").stdout.split()
+    checksums = host.run(["sha256sum", *conffiles]).stdout
 
     def change(commands: str) -> None:
         units = lives([host], "on-*")
         output = run(host, commands).stdout
         assert VERDICT in output, output
+        assert host.run(["sha256sum", *conffiles]).stdout == checksums
         assert host.show("fleetd", "UnitFileState") == "enabled" and "own=yes" in host.read("/etc/fleet/fleet.conf")
         wait_for_names(host)
         assert_host_is_watched(host)

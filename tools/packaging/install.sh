@@ -123,8 +123,16 @@ stage_files()
     done <"$work/files"
 }
 
+# dpkg takes a missing file of a removed package for the administrator's choice, and would not install it again.
+is_conffile()
+{
+    # shellcheck disable=SC2016 # It is dpkg's field.
+    dpkg-query --show --showformat='${Conffiles}\n' fleetd 2>/dev/null | grep -qF " $1 "
+}
+
 is_configuration()
 {
+    ! is_conffile "$1" || return 0
     case $1 in
     /etc/fleet/*) ;;
     /etc/firewalld/*) grep -qs 'service name="fleet"' /etc/firewalld/zones/*.xml /etc/firewalld/policies/*.xml ;;
