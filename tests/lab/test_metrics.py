@@ -57,7 +57,9 @@ def test_one_host_needs_one_command(cluster: Cluster) -> None:
     give_programs(host)
     host.run(["env", "-C", "/root", "sh", "-ec", example("metrics.md", "add --now metrics\n")], timeout=180)
     assert_private(host, outsider)
-    Shop(cluster).wait_value(MACHINES, 1)
+    shop = Shop(cluster)
+    shop.wait_value(MACHINES, 1)
+    assert shop.query("up offset -10s") and not shop.query("up offset -70s"), "the last sample of a lost host must expire"
     Reader(host, "reader").wait_for('"1"')
 
 
