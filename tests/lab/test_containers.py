@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import subprocess
 from functools import cache
 
@@ -334,6 +335,20 @@ def test_the_reason_skips_a_health_check_that_the_stop_has_interrupted(cluster: 
                                            "[Service]", "TimeoutStartSec=10", xfleet=("Announce=8080",)))
     assert "its last health check ended with status 1: no database" in said, said
     ctl(cluster, "destroy", "cut.service")
+
+
+@lab_test(tier="long")
+def test_the_reason_has_the_health_check_of_the_surge_copy(cluster: Cluster) -> None:
+    """The old container passes its checks meanwhile, and has the same label."""
+    def revision(check: str) -> str:
+        return write(cluster, "beside.container", f"Image={plain_image(cluster)}", f"HealthCmd={check}", "HealthInterval=1s",
+                     "HealthStartPeriod=1h", "Notify=healthy", "[Service]", "TimeoutStartSec=10",
+                     xfleet=("Announce=8080", "DynamicPort=yes", "UpdateOrder=start-first"))
+
+    ctl(cluster, "apply", revision("true"))
+    said = refusal(cluster, "apply", revision("echo no database; false"))
+    assert re.search("failed beside the old one: it timed out.*health check ended with status 1: no database", said), said
+    ctl(cluster, "destroy", "beside.service")
 
 
 @lab_test(tier="long")

@@ -74,27 +74,28 @@ static bool seek_last(sd_journal *journal, const char *first_match, const char *
            sd_journal_add_match(journal, "_UID=0", 0) >= 0 && sd_journal_seek_tail(journal) >= 0;
 }
 
-/* Moves to the previous event of the unit's container. Podman runs each health check in a service of its own,
- * so the event names the unit only in a label. */
-static bool previous_event(sd_journal *journal, const char *unit, uint64_t since_us)
+/* Moves to the previous event of the container, which is an id or the name of a unit. Podman runs each health
+ * check in a service of its own, so the event names the unit only in a label. */
+static bool previous_event(sd_journal *journal, const char *container, uint64_t since_us)
 {
-    _cleanup_(freep) char *label = xasprintf("\"PODMAN_SYSTEMD_UNIT\":\"%s\"", unit);
+    _cleanup_(freep) char *label = xasprintf("\"PODMAN_SYSTEMD_UNIT\":\"%s\"", container);
 
     for (unsigned i = 0; i < ENTRIES_MAX && step_back(journal, since_us); i++) {
-        _cleanup_(freep) char *labels = read_value(journal, "PODMAN_LABELS");
+        _cleanup_(freep) char *labels = read_value(journal, "PODMAN_LABELS"),
+                              *id = read_value(journal, "PODMAN_ID");
 
-        if (strstr(labels, label) != NULL)
+        if (strstr(labels, label) != NULL || streq(id, container))
             return true;
     }
     return false;
 }
 
-/* Moves to the last health check of the unit's container. */
-static bool seek_check(sd_journal *journal, const char *unit, uint64_t since_us, bool stops_at_start)
+/* Moves to the last health check of the container. */
+static bool seek_check(sd_journal *journal, const char *container, uint64_t since_us, bool stops_at_start)
 {
     return seek_last(journal, "SYSLOG_IDENTIFIER=podman", "PODMAN_EVENT=health_status") &&
            (!stops_at_start || sd_journal_add_match(journal, "PODMAN_EVENT=start", 0) >= 0) &&
-           previous_event(journal, unit, since_us);
+           previous_event(journal, container, since_us);
 }
 
 static char *read_check(sd_journal *journal)
@@ -113,14 +114,26 @@ static bool has_output(sd_journal *journal)
 }
 
 /* A check that the container's end interrupts has no output. Then the check before it has the cause. */
-static char *find_failed_check(sd_journal *journal, const char *unit, uint64_t since_us)
+static char *find_failed_check(sd_journal *journal, const char *container, uint64_t since_us)
 {
-    _cleanup_(freep) char *last = seek_check(journal, unit, since_us, false) ? read_check(journal) : NULL;
-    char *earlier = last != NULL && !has_output(journal) && previous_event(journal, unit, since_us)
+    _cleanup_(freep) char *last =
+        seek_check(journal, container, since_us, false) ? read_check(journal) : NULL;
+    char *earlier = last != NULL && !has_output(journal) && previous_event(journal, container, since_us)
                         ? read_check(journal)
                         : NULL;
 
     return earlier != NULL ? earlier : TAKE_PTR(last);
+}
+
+/* A surge copy has the label of its unit, whose own container passes its checks. */
+char *container_failed_check(sd_journal *journal, const char *service, uint64_t since_us)
+{
+    _cleanup_(freep) char *by = xasprintf("_SYSTEMD_UNIT=%s", service), *id = NULL;
+
+    if (!seek_last(journal, by, "PODMAN_EVENT=start") || !step_back(journal, since_us))
+        return NULL;
+    id = read_value(journal, "PODMAN_ID");
+    return find_failed_check(journal, id, since_us);
 }
 
 char *container_health_fault(sd_journal *journal, const char *unit, uint64_t since_us)

@@ -15,5 +15,9 @@ char *container_last_words(sd_journal *journal, const char *unit, uint64_t since
 /* The same for a container that runs. NULL unless its last check since 'since_us' has left it unhealthy. */
 char *container_health_fault(sd_journal *journal, const char *unit, uint64_t since_us);
 
+/* The last health check of the container that a helper has started since 'since_us'. NULL: there is none, or
+ * it has passed. */
+char *container_failed_check(sd_journal *journal, const char *service, uint64_t since_us);
+
 /* The text for a field PODMAN_HEALTH_LOG; NULL: the check has passed. Pure. The caller owns the text. */
 char *container_describe_check(const char *json);

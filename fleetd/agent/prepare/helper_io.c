@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/systemd/journal_fields.h"
@@ -126,6 +127,7 @@ struct failure_search {
     void *data;
     char *status;            /* NULL: not found. */
     char *lines[LAST_LINES]; /* The newest last. */
+    char *check;             /* A container's failed health check; NULL: none. */
 };
 
 /* Podman writes these lines for every container: events, conmon's notes, and the container's id. They would
@@ -154,6 +156,20 @@ static char *read_line(sd_journal *journal, const char *name)
     return TAKE_PTR(message);
 }
 
+/* After a timeout, the exit status is only that of the stop. NULL: the entry tells of neither. */
+static char *read_status(sd_journal *journal)
+{
+    _cleanup_(freep) char *result = journal_field_text(journal, "UNIT_RESULT", LINE_BYTES_MAX),
+                          *code = journal_field_text(journal, "EXIT_CODE", LINE_BYTES_MAX),
+                          *status = journal_field_text(journal, "EXIT_STATUS", LINE_BYTES_MAX);
+
+    if (result != NULL && streq(result, "timeout"))
+        return xstrdup("it timed out");
+    if (code == NULL || status == NULL)
+        return NULL;
+    return xasprintf("%s %s", streq(code, "exited") ? "exit status" : "killed by signal", status);
+}
+
 /* Reads backwards, because the service may have written any number of lines. */
 static void read_entries(sd_journal *journal, struct failure_search *search)
 {
@@ -161,13 +177,9 @@ static void read_entries(sd_journal *journal, struct failure_search *search)
 
     while ((left > 0 || search->status == NULL) && sd_journal_previous(journal) > 0 &&
            journal_entry_is_since(journal, search->begin_us)) {
-        _cleanup_(freep) char *code = journal_field_text(journal, "EXIT_CODE", LINE_BYTES_MAX),
-                              *status = journal_field_text(journal, "EXIT_STATUS", LINE_BYTES_MAX);
-
-        if (code != NULL && status != NULL && search->status == NULL)
-            search->status =
-                xasprintf("%s %s", streq(code, "exited") ? "exit status" : "killed by signal", status);
-        else if (left > 0 && (search->lines[left - 1] = read_line(journal, search->name)) != NULL)
+        if (search->status == NULL && (search->status = read_status(journal)) != NULL)
+            continue;
+        if (left > 0 && (search->lines[left - 1] = read_line(journal, search->name)) != NULL)
             left--;
     }
 }
@@ -188,6 +200,7 @@ static void on_search(uv_work_t *work)
         sd_journal_add_match(journal, about, 0) >= 0 && sd_journal_add_match(journal, "_UID=0", 0) >= 0 &&
         sd_journal_seek_tail(journal) >= 0)
         read_entries(journal, search);
+    search->check = container_failed_check(journal, search->name, search->begin_us);
     sd_journal_close(journal);
 }
 
@@ -205,7 +218,10 @@ static void on_searched(uv_work_t *work, int status)
         separator = HELPER_LINE_SEPARATOR;
         free(search->lines[i]);
     }
+    if (search->check != NULL)
+        strbuf_addf(&text, "%s%s", text.text[0] != '\0' ? "; " : "", search->check);
     search->done(search->name, text.text != NULL ? text.text : "", search->data);
+    free(search->check);
     free(search->status);
     free(search->name);
     free(search);

@@ -21,7 +21,7 @@ void helper_file_remove(const char *directory, const char *name);
 typedef void helper_file_found(const char *name, const char *text, const struct strlist *tokens, void *data);
 void helper_files_scan(const char *directory, helper_file_found *found, void *data);
 
-/* Searches the journal, in a thread, for the exit status and the last lines of a service that has run from
- * 'begin_us' to 'end_us' (CLOCK_MONOTONIC). 'done' gets them as one line, or "". */
+/* Searches the journal, in a thread, for the exit status, the last lines and a failed health check of a
+ * service that has run from 'begin_us' to 'end_us' (CLOCK_MONOTONIC). 'done' gets them as one line, or "". */
 void helper_read_failure(uv_loop_t *loop, const char *name, uint64_t begin_us, uint64_t end_us,
                          void (*done)(const char *name, const char *text, void *data), void *data);
