@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 import struct
 import subprocess
 import time
@@ -134,6 +135,50 @@ def test_old_data_while_the_unit_is_stopped(cluster: Cluster) -> None:
     assert "newest" in mirror.read("/var/lib/tar/rows")
     (slots(mirror, "rename")[ids["rename"]] / "rows").write_text("damage\n")
     ctl(cluster, "move", "rename", f"--kept={ids['rename']}", says=f"the kept copy was changed on {mirror.name}")
+
+
+def share_mirror(cluster: Cluster) -> tuple[Host, Host, str]:
+    """Starts db and files in one group. Returns their home, and their mirror's machine and id."""
+    home, mirror = start(cluster, unit(cluster, "db"), unit(cluster, "files", "[X-Fleet]", f"MachineOf={DB}"))
+    add_row(home, mirror, "old", ("db", "files"))
+    sh(home, "cd /var/lib; cp -a db db.old; cp -a files files.old")
+    [shared] = set(add_row(home, mirror, "newest", ("db", "files")).values())
+    return home, mirror, shared
+
+
+@lab_test(tier="long", hosts=2, deadline_s=400)
+def test_each_part_of_a_split_group_takes_its_kept_copy(cluster: Cluster) -> None:
+    home, mirror, shared = share_mirror(cluster)
+    stop(cluster, home, "db", "files")
+    for name in ("db", "files"):
+        sh(home, f"cd /var/lib; {RESTORES['archive']}", name)
+    ctl(cluster, "start", "db", "files")
+    wait_until(lambda: f"--kept={shared}" in problem(cluster, "old-data-kept"), 90, "the warning")
+    ctl(cluster, "apply", unit(cluster, "files"))
+    for _ in range(2):
+        [name] = wait_until(lambda: re.findall(rf"move (\w+)\.service --kept={shared}\b", problem(cluster, "old-data-kept")),
+                            60, "the advice")
+        assert "was changed" not in ctl(cluster, "move", name, f"--kept={shared}")
+    assert all("newest" in mirror.read(f"/var/lib/{name}/rows") for name in ("db", "files"))
+
+
+@lab_test(tier="long", hosts=2, deadline_s=400)
+def test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group(cluster: Cluster) -> None:
+    home, mirror, shared = share_mirror(cluster)
+    home.power_cut()
+    wait_until(lambda: problem(cluster, "machine-lost"), 60, "the home to be lost")
+    ctl(cluster, "confirm-lost", home.name)
+    ctl(cluster, "destroy", "--no-block", "files")
+    ctl(cluster, "start", "--no-block", unit(cluster, "files"))
+    ctl(cluster, "move", DB, "--mirror")
+    wait_until(lambda: f".fleet-move-{shared}-*" in problem(cluster, "old-data-kept"), 60, "the warning")
+    ctl(cluster, "clean", "--what=moved", "files", status=1, says="may be the only one")
+
+    sh(mirror, "cp -a $0 /var/lib/files", f"/{slots(mirror, 'files')[shared].relative_to(mirror.root)}")
+    ctl(cluster, "move", "files", mirror.name, "--copied")
+    ctl(cluster, "clean", "--what=moved", "files")
+    assert not list(mirror.root.glob(f"var/lib/.fleet-move-{shared}-*"))
+    assert all("newest" in mirror.read(f"/var/lib/{name}/rows") for name in ("db", "files"))
 
 
 @lab_test(tier="long", hosts=2, deadline_s=400)

@@ -112,8 +112,8 @@ static void warn_of_dependents(const struct home_request *work, json_t *json)
 static void describe_takeover(const struct api_request *request, const struct registry_move *move,
                               json_t *json)
 {
-    const struct failover failover =
-        failover_judge(api_scheduler(request), registry_move(api_registry(request), move->mirror_id), true);
+    const struct failover failover = failover_judge(
+        api_scheduler(request), registry_move(api_registry(request), move->mirror_id), move_unit(move), true);
 
     set_loss(json, failover.loss_ms);
     if (failover.warning.text[0] != '\0')
@@ -339,7 +339,7 @@ static int take_over(struct home_request *work, const char *to, struct err *err)
     const struct registry *registry = api_registry(work->request);
     const struct registry_move *mirror = registry_mirror_of(registry, work->unit),
                                *move = registry_move_of(registry, work->unit);
-    const struct failover failover = failover_judge(api_scheduler(work->request), mirror, true);
+    const struct failover failover = failover_judge(api_scheduler(work->request), mirror, work->unit, true);
     enum machine_state state;
 
     if (move != NULL && move_is_failover(move))

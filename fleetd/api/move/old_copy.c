@@ -167,7 +167,7 @@ static int go_on(struct home_request *work, struct err *err)
                        move_request_hostname(request, move_keeper(move)));
     for (const struct registry_move *open = registry_open_moves(api_registry(request)); open != NULL;
          open = open->next)
-        if (!move_sends_data(open) && open->mirror_id == move->id)
+        if (!move_sends_data(open) && move_awaits_install(open) && open->mirror_id == move->id)
             return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, move_unit(open), move_unit(open));
     if (check_spare(request, move, err) < 0)
         return -EBUSY;

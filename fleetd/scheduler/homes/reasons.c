@@ -55,7 +55,7 @@ static char *mirror_text(const struct scheduler *scheduler, const struct registr
 {
     const struct registry_move *mirror = registry_mirror_of(scheduler->registry, home->unit);
     const struct mirror_run *run = mirror_run_find(scheduler, mirror);
-    const struct failover failover = failover_judge(scheduler, mirror, false);
+    const struct failover failover = failover_judge(scheduler, mirror, NULL, false);
     const char *state = is_member(scheduler, home) ? "is lost" : "was removed from the cluster";
     _cleanup_(freep) char *loss = move_describe_loss(failover.loss_ms);
 

@@ -265,13 +265,17 @@ static void judge_loss(struct inquiry *q)
 
 /* ---- the verdict ---- */
 
-static void find_obstacles(struct inquiry *q)
+static void find_obstacles(struct inquiry *q, const char *unit)
 {
     const struct registry *registry = q->scheduler->registry;
     const struct registry_unit *owner = mirror_owner(registry, q->mirror);
     struct err err = {0};
 
-    if (move_group_find(registry, owner != NULL ? owner->name : move_unit(q->mirror), &q->group, &err) < 0) {
+    if (move_group_find(registry,
+                        unit
+                            ?: owner != NULL ? owner->name
+                                             : move_unit(q->mirror),
+                        &q->group, &err) < 0) {
         OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", err.text);
         return;
     }
@@ -292,7 +296,7 @@ static void find_obstacles(struct inquiry *q)
 }
 
 static struct failover judge(const struct scheduler *scheduler, const struct registry_move *mirror,
-                             enum asker asker)
+                             const char *unit, enum asker asker)
 {
     struct inquiry q = {scheduler, mirror, asker,
                         .result = {.loss_ms = MOVE_LOSS_UNKNOWN, .due_ms = UINT64_MAX}};
@@ -307,20 +311,20 @@ static struct failover judge(const struct scheduler *scheduler, const struct reg
     q.home_state = q.home != NULL ? q.home->state : MACHINE_LOST;
     q.home_name = scheduler_hostname(scheduler, mirror->from);
     q.mirror_name = scheduler_hostname(scheduler, mirror->to);
-    find_obstacles(&q);
+    find_obstacles(&q, unit);
     move_group_done(&q.group);
     return q.result;
 }
 
 struct failover failover_judge(const struct scheduler *scheduler, const struct registry_move *mirror,
-                               bool by_user)
+                               const char *unit, bool by_user)
 {
-    return judge(scheduler, mirror, by_user ? BY_USER : BY_LEADER);
+    return judge(scheduler, mirror, unit, by_user ? BY_USER : BY_LEADER);
 }
 
 struct failover failover_forecast(const struct scheduler *scheduler, const struct registry_move *mirror)
 {
-    return judge(scheduler, mirror,
+    return judge(scheduler, mirror, NULL,
                  mirror != NULL && failover_is_needed(scheduler, mirror) ? BY_LEADER : BY_FORECAST);
 }
 

@@ -37,9 +37,10 @@ struct failover {
     uint64_t due_ms;    /* When the verdict changes by time alone; UINT64_MAX: never. */
 };
 
-/* 'by_user': a person accepts any loss. 'mirror' may be NULL. */
+/* Judges the present group of 'unit', which may have split from the mirror's; NULL: that of mirror_owner().
+ * 'by_user': a person accepts any loss. 'mirror' may be NULL. */
 struct failover failover_judge(const struct scheduler *scheduler, const struct registry_move *mirror,
-                               bool by_user);
+                               const char *unit, bool by_user);
 /* The leader's verdict if the home were cut off now, or has failed already. */
 struct failover failover_forecast(const struct scheduler *scheduler, const struct registry_move *mirror);
 

@@ -98,7 +98,7 @@ static const struct registry_move *find_earlier(const struct step *s, const stru
 static void review_failover(const struct step *s, const struct registry_unit *owner)
 {
     const struct registry_move *earlier = find_earlier(s, owner);
-    const struct failover failover = failover_judge(s->scheduler, s->mirror, false);
+    const struct failover failover = failover_judge(s->scheduler, s->mirror, owner->name, false);
 
     s->run->due_ms = earlier_ms(s->run->due_ms, failover.due_ms);
     if (registry_move_of(s->scheduler->registry, owner->name) != NULL)

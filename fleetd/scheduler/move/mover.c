@@ -344,7 +344,7 @@ static void review_failover(const struct step *s)
 {
     const struct failover failover =
         failover_judge(s->scheduler, registry_move(s->scheduler->registry, s->move->mirror_id),
-                       s->move->kind == MOVE_TAKEOVER);
+                       move_unit(s->move), s->move->kind == MOVE_TAKEOVER);
 
     SAY(s, "%s", failover.why.text[0] != '\0' ? failover.why.text : "changing the home");
     s->run->loss_ms = failover.loss_ms;

@@ -346,11 +346,13 @@ static int take_copy(const struct site *site, const char *name, uint64_t move_id
     return 0;
 }
 
-/* The record stays until the last site has left its slot, so that a repetition takes the same slot. */
+/* The record stays until the last site has left its slot, so that a repetition takes the same slot. That
+ * includes the sites of units that have left the group. */
 int slots_take(struct site *sites, size_t count, struct err *err)
 {
     struct record record;
     const bool is_mirror = record_read(sites[0].mirror_id, &record);
+    struct record rest = {record.slot, record.sites, record.wall_ms, record.generation, .digests = {0}};
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_(site_done) struct site site = {sites[i].name, sites[i].mirror_id,
@@ -358,6 +360,7 @@ int slots_take(struct site *sites, size_t count, struct err *err)
         const uint64_t id = sites[i].move_id;
         int r = site_find(&site, err);
 
+        rest.sites -= r >= 0 ? sum_sites(&site, 1, site.move_id, record.slot) : 0;
         /* A repeated retirement of a volume leaves both. Then the old copy replaces the empty one. */
         if (r >= 0 && !is_mirror)
             r = take_copy(&site, SITE_OLD_EMPTY, id, err);
@@ -365,6 +368,8 @@ int slots_take(struct site *sites, size_t count, struct err *err)
             return site_blame(&site, -EIO, err);
         (void)unlinkat(site.parent, site.work, AT_REMOVEDIR);
     }
+    if (is_mirror && rest.sites != 0)
+        return record_write(sites[0].mirror_id, &rest, err) ?: 1;
     return record_remove(sites[0].mirror_id, err) ?: is_mirror;
 }
 

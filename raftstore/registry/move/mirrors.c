@@ -185,23 +185,31 @@ int registry_apply_change_mirror(struct registry *registry, const Fleet__ChangeM
     return 0;
 }
 
+static bool leaves_data(const struct registry *registry, const struct registry_move *mirror,
+                        const struct move_group *moved)
+{
+    return registry->level >= FEATURE_LEVEL_RETURNS && !can_go_on(mirror, moved, mirror->to);
+}
+
 void registry_mirror_supersede(struct registry *registry, struct registry_move *mirror,
                                const struct move_group *moved)
 {
+    const struct strlist *units = &mirror->group.units;
     _cleanup_(strlist_done) struct strlist rest = {0};
 
-    if (registry->level < FEATURE_LEVEL_RETURNS || can_go_on(mirror, moved, mirror->to)) {
-        set_phase(registry, mirror, MOVE_OBSOLETE);
+    set_phase(registry, mirror, leaves_data(registry, mirror, moved) ? MOVE_KEPT : MOVE_OBSOLETE);
+    /* The first unit gets the warning, so destroyed ones come last. */
+    for (size_t i = 0; i < units->count && mirror->phase == MOVE_KEPT; i++)
+        if (!strlist_has(&moved->units, units->items[i]) && has_home(registry, units->items[i]))
+            strlist_add(&rest, units->items[i]);
+    if (rest.count == 0) {
+        mirror->is_newer = false;
         return;
     }
-    set_phase(registry, mirror, MOVE_KEPT);
-    mirror->is_newer = false; /* No revert can install the rest of a copy. */
-    for (size_t i = 0; i < mirror->group.units.count; i++)
-        if (!strlist_has(&moved->units, mirror->group.units.items[i]) &&
-            has_home(registry, mirror->group.units.items[i]))
-            strlist_add(&rest, mirror->group.units.items[i]);
-    if (rest.count > 0)
-        strlist_copy(&mirror->group.units, &rest);
+    for (size_t i = 0; i < units->count; i++)
+        if (!strlist_has(&moved->units, units->items[i]) && !strlist_has(&rest, units->items[i]))
+            strlist_add(&rest, units->items[i]);
+    strlist_copy(&mirror->group.units, &rest);
 }
 
 void registry_mirrors_commit_move(struct registry *registry, struct registry_move *move)
@@ -211,7 +219,8 @@ void registry_mirrors_commit_move(struct registry *registry, struct registry_mov
     DL_FOREACH (registry->mirrors, mirror) {
         if (!mirror_is_in_use(mirror) || !mirror_has_data(mirror, move->from, &move->group.directories))
             continue;
-        if (mirror->id != move->mirror_id || mirror->phase != MOVE_MIRRORING || move_is_failover(move)) {
+        if (mirror->id != move->mirror_id || mirror->phase != MOVE_MIRRORING || move_is_failover(move) ||
+            leaves_data(registry, mirror, &move->group)) {
             registry_mirror_supersede(registry, mirror, &move->group);
             continue;
         }

@@ -67,6 +67,12 @@ const struct registry_move *registry_holding_move(const struct registry *registr
 void registry_fill_move_query(const struct registry *registry, const struct registry_move *move,
                               Fleet__MoveTask *task, Fleet__HostRequest *query)
 {
+    const struct registry_move *kept = move->kind == MOVE_REVERT && task->kind == MOVE_TASK_LOOK
+                                           ? registry_move(registry, move->mirror_id)
+                                           : NULL;
+    /* A mirror's copy is complete only as a whole, even if the units have fewer directories by now. */
+    const struct move_group *data = kept != NULL && move_is_mirror(kept) ? &kept->group : &move->group;
+
     task->move_id = move->id;
     if (move_is_mirror(move))
         task->mirror_id = move->id;
@@ -74,14 +80,14 @@ void registry_fill_move_query(const struct registry *registry, const struct regi
              task->kind == MOVE_TASK_RETIRE)
         task->mirror_id = move->mirror_id; /* In other phases, a round and the task would end each other. */
     /* A user may take over a copy from before the newest directory. */
-    task->required_count = task->kind == MOVE_TASK_TAKE_OVER ? 0 : move->group.required_count;
+    task->required_count = task->kind == MOVE_TASK_TAKE_OVER ? 0 : data->required_count;
     task->refuses_setuid = !move->allows_setuid && !registry_trusts_machine(registry, move->from);
     query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;
     query->move = task;
     query->units = move->group.units.items;
     query->n_units = move->group.units.count;
-    query->state_directories = move->group.directories.items;
-    query->n_state_directories = move->group.directories.count;
+    query->state_directories = data->directories.items;
+    query->n_state_directories = data->directories.count;
 }
 
 /* ---- changes ---- */

@@ -516,7 +516,7 @@ static bool has_any_problem(const char *unit)
 static const char *check_homeless(const struct registry_unit *unit, const struct move_group *group)
 {
     const struct registry_move *mirror = registry_mirror_of(sim_truth(), unit->name);
-    const struct failover failover = failover_judge(sim_leader()->scheduler, mirror, false);
+    const struct failover failover = failover_judge(sim_leader()->scheduler, mirror, NULL, false);
     const struct sim_host *home = mirror != NULL ? sim_host_by_id(mirror->from) : NULL;
     const struct slot *slot = mirror != NULL ? swarm_slot(mirror->id, mirror->to) : NULL;
 

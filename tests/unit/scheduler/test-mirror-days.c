@@ -190,7 +190,7 @@ static void test_a_removed_home_is_lost(void **state)
     is_removed(w, "a");
     pass(LOST_MS);
     assert_int_equal(scheduler_machine_state(w->scheduler, mirror()->from), MACHINE_LOST);
-    assert_int_equal(failover_judge(w->scheduler, mirror(), true).verdict, FAILOVER_POSSIBLE);
+    assert_int_equal(failover_judge(w->scheduler, mirror(), NULL, true).verdict, FAILOVER_POSSIBLE);
 }
 
 /* ---- a planned act loses nothing ---- */
@@ -370,7 +370,7 @@ static void test_bad_data_does_not_fail_over_to_a_damaged_copy(void **state)
     reports(w, "a", DB, "failed");
     pass(30000);
     assert_int_equal(home(), 'a');
-    assert_piece(failover_judge(w->scheduler, mirror(), false).why.text, "the age of the copy");
+    assert_piece(failover_judge(w->scheduler, mirror(), NULL, false).why.text, "the age of the copy");
 }
 
 static void test_the_loss_does_not_grow_while_nothing_runs(void **state)
@@ -379,7 +379,7 @@ static void test_the_loss_does_not_grow_while_nothing_runs(void **state)
     home_boots_with(DATA_MISSING, false);
     pass(300000);
     assert_string_equal(advice(PROBLEM_MIRROR_BEHIND), "fleetctl move db.service --mirror");
-    assert_in_range(failover_judge(w->scheduler, mirror(), true).loss_ms, 5000, 15000);
+    assert_in_range(failover_judge(w->scheduler, mirror(), NULL, true).loss_ms, 5000, 15000);
 }
 
 static void user_reverts(uint64_t kept_id)

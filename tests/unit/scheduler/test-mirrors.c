@@ -24,11 +24,11 @@ static void test_a_failover_waits_for_the_longest_stop_of_the_group(void **state
 static void test_a_takeover_needs_a_stop_or_a_confirmed_loss(void **state)
 {
     begin(MANUAL);
-    assert_piece(failover_judge(w->scheduler, mirror(), true).why.text, "stop it first");
+    assert_piece(failover_judge(w->scheduler, mirror(), NULL, true).why.text, "stop it first");
     falls_silent(w, "a");
     pass(LOST_MS);
     assert_waits("it has no FailoverMaxLossSec=");
-    assert_piece(failover_judge(w->scheduler, mirror(), true).why.text, "fleetctl confirm-lost host-a");
+    assert_piece(failover_judge(w->scheduler, mirror(), NULL, true).why.text, "fleetctl confirm-lost host-a");
     user_moves(MOVE_TAKEOVER, "b"); /* The API has seen an earlier state. */
     pass(2000);
     assert_int_equal(home(), 'a');
@@ -123,7 +123,7 @@ static void test_a_copy_from_before_an_update_needs_a_person(void **state)
     loses_power(w, "a");
     pass(LOST_MS);
     assert_waits("may lack a migration");
-    assert_piece(failover_judge(w->scheduler, mirror(), true).warning.text, "repeat any migration");
+    assert_piece(failover_judge(w->scheduler, mirror(), NULL, true).warning.text, "repeat any migration");
 }
 
 /* The other replicas run, but only the updated one migrates the data. */
@@ -744,6 +744,34 @@ static void test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group(voi
     assert_string_equal(move_unit(registry_move(w->registry, shared)), "files.service");
 }
 
+/* DB has stopped, and its verdict would let the other unit run twice. */
+static void test_a_takeover_judges_the_writers_of_the_part_that_moves(void **state)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    begin(MANUAL "OnDisconnect=stop\n");
+    user_applies(w, "files.service", DATA("files") EVERY_10S WITH_DB);
+    pass(25000);
+    falls_silent(w, "a");
+    pass(LOST_MS);
+    user_destroys(w, "files.service");
+    user_submits(w, "files.service", DATA("files") EVERY_10S, LAUNCHED);
+    body.unit = (char *)"files.service";
+    body.to = machine_of(w, "b")->id;
+    body.kind = MOVE_TAKEOVER;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    applies(w, &command);
+    pass(5000);
+    assert_false(is_assigned(w, "b", "files.service"));
+    assert_piece(registry_past_moves(w->registry)->reason, "fleetctl confirm-lost host-a");
+    is_confirmed_lost(w, "a");
+    applies(w, &command);
+    pass(5000);
+    assert_true(is_assigned(w, "b", "files.service"));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -768,6 +796,7 @@ int main(void)
         TEST(test_a_shared_copy_stays_for_a_part_that_gets_no_mirror),
         TEST(test_no_replaced_copy_stays_for_data_that_has_a_mirror),
         TEST(test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group),
+        TEST(test_a_takeover_judges_the_writers_of_the_part_that_moves),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),

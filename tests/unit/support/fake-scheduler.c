@@ -527,7 +527,7 @@ const char *returns_obstacle(const struct scheduler *scheduler, const struct reg
 
 /* No mirror has a copy. */
 struct failover failover_judge(const struct scheduler *scheduler, const struct registry_move *mirror,
-                               bool by_user)
+                               const char *unit, bool by_user)
 {
     return (struct failover){FAILOVER_BLOCKED, .why = {"it has no complete copy"},
                              .loss_ms = MOVE_LOSS_UNKNOWN};
