@@ -361,6 +361,7 @@ components:
         mirrorID: {type: string}
         state: {type: string, enum: [none, replicated, unstarted, copying, ready, behind, failing, unfit], description: "See list-mirrors in fleetctl(1)."}
         hasCopy: {type: boolean, description: "The mirror has a complete copy."}
+        copyUnknown: {type: boolean, description: "The mirror may have a copy: its machine was lost before the present leader could ask it."}
         ageSeconds: {type: [integer, "null"], description: "Of that copy, rounded up."}
         failover: {type: string, enum: [automatic, manual, replicated, none], description: "What follows if the home is lost now. replicated: other instances keep the data available. none: no mirror has a copy."}
         lossSeconds: {type: [integer, "null"], description: "An automatic failover would lose the writes of at most this time."}

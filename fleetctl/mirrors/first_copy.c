@@ -28,7 +28,7 @@ static bool is_in(const json_t *mirror, const char *state)
  * there. */
 static bool has_failed(const json_t *mirror)
 {
-    return is_in(mirror, "unfit") || (is_in(mirror, "failing") && !ctl_api_flag(mirror, "hasCopy"));
+    return is_in(mirror, "unfit") || (is_in(mirror, "failing") && !mirror_may_have_copy(mirror));
 }
 
 /* Replaces the items of 'mirrors', unless it fails. */

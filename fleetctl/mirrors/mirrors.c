@@ -31,6 +31,11 @@ static bool is_dispensable(const json_t *mirror)
     return streq(ctl_api_text(mirror, "failover"), "replicated");
 }
 
+bool mirror_may_have_copy(const json_t *mirror)
+{
+    return ctl_api_flag(mirror, "hasCopy") || ctl_api_flag(mirror, "copyUnknown");
+}
+
 char *mirror_text(const json_t *mirror)
 {
     const char *host = ctl_api_text(mirror, "mirror"), *fault = ctl_api_text(mirror, "fault");
@@ -46,7 +51,7 @@ char *mirror_text(const json_t *mirror)
         strbuf_addf(&text, "mirror on %s, %s old", host, age);
     else
         strbuf_addf(&text, "mirror on %s, %s", host,
-                    ctl_api_flag(mirror, "hasCopy") ? "of unknown age" : "no copy yet");
+                    mirror_may_have_copy(mirror) ? "of unknown age" : "no copy yet");
     if (fault[0] != '\0')
         strbuf_addf(&text, " (%s)", fault);
     utf8_make_plain(text.text);

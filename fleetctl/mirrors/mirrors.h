@@ -4,6 +4,8 @@
 
 #include "fleetctl/ctl.h"
 
+/* Also true if the leader cannot ask the mirror's machine, and has never been able to. */
+bool mirror_may_have_copy(const json_t *mirror);
 /* "mirror on node2, 12s old", or "no mirror". The caller owns the text. */
 char *mirror_text(const json_t *mirror);
 /* What the loss of the home would cost: "fails over, and loses at most 25s", or "waits for a person" with the

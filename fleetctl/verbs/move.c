@@ -77,7 +77,7 @@ static int check_empty(struct ctl *ctl, const char *name)
     _cleanup_(json_decrefp) json_t *mirror = mirror_read(ctl, name);
     _cleanup_(freep) char *text = mirror_text(mirror);
 
-    if (!ctl_api_flag(mirror, "hasCopy"))
+    if (!mirror_may_have_copy(mirror))
         return CTL_EXIT_DONE;
     if (terminal_has_person() && !ctl->options.force)
         return ctl_error(

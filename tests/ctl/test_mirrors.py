@@ -73,8 +73,9 @@ def test_mirrors_start_and_apply_wait_for_the_first_copy(b: Bench) -> None:
                      mirror(mirror="node3")):
             lists(b, item, without_copy("failing", unit="other.service", fault="no space"), times=1)
         b.expect([verb, "db.service"], 0, ["Unit db.service has its mirror on node3\n"], "")
-        lists(b, mirror(state="failing", fault="node2 does not respond"), times=1)
-        b.expect([verb, "db.service"], 0, None, ["WARNING: the mirror of db.service on node2 is behind: node2 does not respond"])
+        for item in (mirror(state="failing"), without_copy("failing", copyUnknown=True)):
+            lists(b, item | {"fault": "node2 does not respond"}, times=1)
+            b.expect([verb, "db.service"], 0, None, ["WARNING: the mirror of db.service on node2 is behind: node2 does not"])
     for item, code, text in ((without_copy("failing", fault="no rsync"), 1, "db.service has no working mirror: no rsync"),
                              (mirror(state="unfit", fault="no user db"), 1, "db.service has no working mirror: no user db"),
                              (without_copy("copying", doneBytes=1 << 20, totalBytes=1 << 30), 0,

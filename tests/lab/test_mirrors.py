@@ -400,3 +400,15 @@ def test_lists_and_plans_name_the_cost_of_a_loss(cluster: Cluster) -> None:
         sh(host, "mv /usr/bin/rsync /root")
     ctl(cluster, "apply", write(cluster, "wiki.service", "[Service]", "ExecStart=/bin/sleep inf", "StateDirectory=wiki",
                                 "[X-Fleet]", "MirrorIntervalSec=2s"), status=1, says="rsync is not installed")
+
+
+@lab_test(tier="long", hosts=3, deadline_s=300)
+def test_apply_succeeds_after_the_loss_of_a_leader_with_the_mirror(cluster: Cluster) -> None:
+    home, mirror = start_ledger(cluster)
+    text = cluster.hosts[0].read(f"/root/{DB}")
+    lead_from(cluster, mirror)
+    mirror.power_cut()
+    wait_until(lambda: problem(cluster, "machine-lost"), 60, "the mirror's machine to be lost")
+    home.write(f"/root/{DB}", text)
+    said = cluster.ctl(home, "apply", f"/root/{DB}").stderr
+    assert f"is behind: {mirror.name} does not respond" in said, said

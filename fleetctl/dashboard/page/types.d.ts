@@ -279,6 +279,7 @@ export interface Mirror {
   mirrorID: string;
   state: string;
   hasCopy: boolean;
+  copyUnknown?: boolean;
   ageSeconds: number | null;
   failover: string;
   lossSeconds: number | null;

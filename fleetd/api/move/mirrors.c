@@ -38,6 +38,7 @@ json_t *api_mirror_json(const struct api_request *request, const char *name)
         return NULL;
     outlook = mirror_outlook_of(api_scheduler(request), name);
     json = json_pack("{s:b}", "hasCopy", outlook.has_copy);
+    http_json_set_if_true(json, "copyUnknown", outlook.is_copy_unknown);
     http_json_set_text(json, "unit", name);
     http_json_set_text(json, "state", outlook.state);
     http_json_set_text_or_empty(json, "home", registry_home_name(registry, home));

@@ -59,6 +59,8 @@ struct mirror_status mirror_status_of(const struct scheduler *scheduler, const c
         return status;
     find_fault(scheduler, status.mirror, run, &status.fault);
     status.has_copy = run->copy.exists;
+    status.is_copy_unknown =
+        !run->was_described && scheduler_machine_state(scheduler, status.mirror->to) > MACHINE_SUSPECTED;
     status.has_age = run->copy.has_moment;
     status.pause_ms = run->pause_ms;
     status.progress = run->attempt.progress;
@@ -133,7 +135,10 @@ static char *behind_reason(const struct scheduler *scheduler, const struct mirro
                                   : "the next round has not ended yet";
     if (status->has_age)
         return xasprintf("the copy on %s is %s old; %s", name, age, cause);
-    return xasprintf("%s has %s; %s", name, status->has_copy ? "a copy of unknown age" : "no complete copy",
+    return xasprintf("%s has %s; %s", name,
+                     status->has_copy          ? "a copy of unknown age"
+                     : status->is_copy_unknown ? "not reported its copy"
+                                               : "no complete copy",
                      cause);
 }
 

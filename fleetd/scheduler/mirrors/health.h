@@ -8,6 +8,7 @@
 struct mirror_status {
     const struct registry_move *mirror; /* NULL: the unit has none. */
     bool has_copy, has_age;
+    bool is_copy_unknown; /* Its machine was lost before this leader could ask it. */
     uint64_t age_ms;
     uint64_t pause_ms;             /* Of the last round that froze the units. */
     struct move_progress progress; /* Of the present round. */

@@ -16,7 +16,7 @@ static void add_cost(const struct scheduler *scheduler, const struct mirror_stat
 
     outlook->kind = is_automatic ? OUTLOOK_AUTOMATIC : status->has_copy ? OUTLOOK_MANUAL : OUTLOOK_NONE;
     outlook->loss_ms = is_automatic ? failover.loss_ms : MOVE_LOSS_UNKNOWN;
-    if (status->mirror != NULL && !status->has_copy)
+    if (status->mirror != NULL && !status->has_copy && !status->is_copy_unknown)
         (void)err_set(&outlook->why, -EBUSY, "its mirror has no complete copy");
     else if (!is_automatic)
         outlook->why = failover.why;
@@ -73,6 +73,7 @@ struct mirror_outlook mirror_outlook_of(const struct scheduler *scheduler, const
         .mirror_name = status.mirror != NULL ? scheduler_hostname(scheduler, status.mirror->to) : "",
         .has_copy = status.has_copy,
         .has_age = status.has_age,
+        .is_copy_unknown = status.is_copy_unknown,
         .age_ms = status.age_ms,
         .pause_ms = status.pause_ms,
         .progress = status.progress,

@@ -15,7 +15,7 @@ enum outlook_kind {
 struct mirror_outlook {
     const char *state;                   /* As in list-mirrors: "ready". Static. */
     const char *mirror_id, *mirror_name; /* Borrowed; "": the unit has no mirror. */
-    bool has_copy, has_age;
+    bool has_copy, has_age, is_copy_unknown;
     uint64_t age_ms, pause_ms;
     struct move_progress progress;
     struct err fault; /* Why the mirror does not work. */

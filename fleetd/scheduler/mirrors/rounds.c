@@ -206,6 +206,7 @@ static void look(struct attempt_step s, struct mirror_run *run)
     const struct move_progress *result = &s.attempt->target.result;
 
     if (attempt_on_target(s, MOVE_TASK_LOOK)) {
+        run->was_described = true;
         run->knows_condition = run->knows_condition && run->copy.generation == result->generation;
         run->copy = (struct mirror_copy){
             .is_current = true,

@@ -772,6 +772,23 @@ static void test_a_takeover_judges_the_writers_of_the_part_that_moves(void **sta
     assert_true(is_assigned(w, "b", "files.service"));
 }
 
+static void test_a_new_leader_does_not_deny_the_copy_of_a_lost_mirror(void **state)
+{
+    begin(AUTOMATIC);
+    falls_silent(w, "b");
+    pass(LOST_MS);
+    assert_true(mirror_outlook_of(w->scheduler, DB).has_copy);
+    assert_false(mirror_outlook_of(w->scheduler, DB).is_copy_unknown);
+    gets_new_leader("a");
+    pass(LOST_MS);
+    assert_true(mirror_outlook_of(w->scheduler, DB).is_copy_unknown);
+    assert_piece(mirror_outlook_of(w->scheduler, DB).why.text, "host-b, does not respond");
+    opens_session(w, "b");
+    pass(2000);
+    assert_true(mirror_outlook_of(w->scheduler, DB).has_copy);
+    assert_false(mirror_outlook_of(w->scheduler, DB).is_copy_unknown);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -797,6 +814,7 @@ int main(void)
         TEST(test_no_replaced_copy_stays_for_data_that_has_a_mirror),
         TEST(test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group),
         TEST(test_a_takeover_judges_the_writers_of_the_part_that_moves),
+        TEST(test_a_new_leader_does_not_deny_the_copy_of_a_lost_mirror),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
