@@ -24,7 +24,8 @@ export function mirrorsResource(unit = "") {
 
 /** @param {Mirror} mirror */
 function copyCell({ mirror, mirrorID, state, hasCopy, copyUnknown, ageSeconds, fault }) {
-  const age = ageSeconds !== null ? `${duration(ageSeconds * 1000)} old` : hasCopy || copyUnknown ? "of unknown age" : "no copy yet";
+  const withoutAge = hasCopy || copyUnknown ? "of unknown age" : "no copy yet";
+  const age = ageSeconds !== null ? `${duration(ageSeconds * 1000)} old` : withoutAge;
   const without = state === "none" || state === "replicated" ? state : "none yet";
   return [mirrorID ? [machineLink({ machineID: mirrorID, hostname: mirror }), `, ${age}`] : without, detail(fault)];
 }
