@@ -138,6 +138,19 @@ bool strlist_has(const struct strlist *l, const char *s)
     return false;
 }
 
+bool strlist_has_all(const struct strlist *l, const struct strlist *items)
+{
+    for (size_t i = 0; i < items->count; i++)
+        if (!strlist_has(l, items->items[i]))
+            return false;
+    return true;
+}
+
+bool strlist_has_same(const struct strlist *a, const struct strlist *b)
+{
+    return a->count == b->count && strlist_has_all(b, a);
+}
+
 void strlist_remove(struct strlist *l, const char *s)
 {
     size_t kept = 0;

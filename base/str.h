@@ -51,6 +51,9 @@ void strlist_add(struct strlist *l, const char *s);                /* Adds a cop
 void strlist_copy(struct strlist *to, const struct strlist *from); /* Replaces what was in 'to'. */
 void strlist_take(struct strlist *l, char *s);                     /* Takes over 's'. */
 bool strlist_has(const struct strlist *l, const char *s);
+bool strlist_has_all(const struct strlist *l, const struct strlist *items);
+/* In any order. The lists have no duplicates. */
+bool strlist_has_same(const struct strlist *a, const struct strlist *b);
 void strlist_remove(struct strlist *l, const char *s);           /* Removes every 's'. */
 void strlist_sort(struct strlist *l);                            /* By bytes. */
 bool strlist_sorted_has(const struct strlist *l, const char *s); /* After strlist_sort(). */

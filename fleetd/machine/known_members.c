@@ -8,14 +8,6 @@
 #include "base/log.h"
 #include "fleetd/machine/state.h"
 
-static bool lists_equal(const struct strlist *a, const struct strlist *b)
-{
-    for (size_t i = 0; i < a->count; i++)
-        if (!strlist_has(b, a->items[i]))
-            return false;
-    return a->count == b->count;
-}
-
 static void save(const struct local_machine *machine)
 {
     struct err err = {0};
@@ -27,7 +19,7 @@ static void save(const struct local_machine *machine)
 
 static bool set_list(struct strlist *list, const struct strlist *to)
 {
-    if (to->count == 0 || lists_equal(list, to))
+    if (to->count == 0 || strlist_has_same(list, to))
         return false;
     strlist_copy(list, to);
     return true;
@@ -35,7 +27,7 @@ static bool set_list(struct strlist *list, const struct strlist *to)
 
 bool known_members_are(const struct local_machine *machine, const struct strlist *addresses)
 {
-    return lists_equal(&machine->member.peers, addresses);
+    return strlist_has_same(&machine->member.peers, addresses);
 }
 
 bool known_members_set(struct local_machine *machine, const struct strlist *addresses)

@@ -203,10 +203,7 @@ static bool keeps_running_values(const struct preparation *p, const struct offer
         unit->record.asked < p->assignment->restart || find_awaited(p, offer) != NULL)
         return false;
     written_unit_select(&unit->written->tokens, GRANT_STEP ":", &running.present);
-    for (size_t i = 0; i < taken->count; i++)
-        if (!strlist_has(&running.present, taken->items[i]))
-            return false;
-    return taken->count > 0 && has_all_files(&running);
+    return taken->count > 0 && strlist_has_all(&running.present, taken) && has_all_files(&running);
 }
 
 static enum prepare_result prepare(struct preparation *p, void **state)

@@ -5,14 +5,6 @@
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/units/batch.h"
 
-static bool has_all(const struct strlist *list, const struct strlist *items)
-{
-    for (size_t i = 0; i < items->count; i++)
-        if (!strlist_has(list, items->items[i]))
-            return false;
-    return true;
-}
-
 /* Replaces *best if 'unit' is a better model for a unit with the requirements 'own'. */
 static void consider(const struct requirements *own, const struct registry_unit *unit,
                      const struct registry_unit **best)
@@ -21,8 +13,8 @@ static void consider(const struct requirements *own, const struct registry_unit 
 
     if (!quadlet_has_tag(other->quadlet) || other->quadlet->release[0] == '\0' ||
         !streq(other->quadlet->image, own->quadlet->image) ||
-        !has_all(&other->released_by, &own->released_by) ||
-        !has_all(&own->released_by, &other->released_by) || registry_newest_revision(unit) == NULL)
+        !strlist_has_all(&other->released_by, &own->released_by) ||
+        !strlist_has_all(&own->released_by, &other->released_by) || registry_newest_revision(unit) == NULL)
         return;
     /* A job keeps a release that has failed, while the services were rolled back. */
     if (*best != NULL && (*best)->requirements->job.ends != other->job.ends) {

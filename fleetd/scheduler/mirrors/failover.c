@@ -271,11 +271,9 @@ static void find_obstacles(struct inquiry *q, const char *unit)
     const struct registry_unit *owner = mirror_owner(registry, q->mirror);
     struct err err = {0};
 
-    if (move_group_find(registry,
-                        unit
-                            ?: owner != NULL ? owner->name
-                                             : move_unit(q->mirror),
-                        &q->group, &err) < 0) {
+    if (unit == NULL)
+        unit = owner != NULL ? owner->name : move_unit(q->mirror);
+    if (move_group_find(registry, unit, &q->group, &err) < 0) {
         OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", err.text);
         return;
     }

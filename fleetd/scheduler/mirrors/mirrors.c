@@ -71,12 +71,9 @@ static bool can_return(const struct registry *registry, const struct registry_mo
 {
     _cleanup_(move_group_done) struct move_group group = {0};
 
-    if (move_group_find(registry, unit, &group, &(struct err){0}) < 0)
-        return false;
-    for (size_t i = 0; i < earlier->group.directories.count; i++)
-        if (!strlist_has(&group.directories, earlier->group.directories.items[i]))
-            return false;
-    return registry_check_target(registry, &group, earlier->to, &(struct err){0}) == 0;
+    return move_group_find(registry, unit, &group, &(struct err){0}) >= 0 &&
+           strlist_has_all(&group.directories, &earlier->group.directories) &&
+           registry_check_target(registry, &group, earlier->to, &(struct err){0}) == 0;
 }
 
 /* The home may be lost while a new mirror gets its first copy. Then the earlier one is the mirror again.

@@ -86,14 +86,6 @@ static bool has_turn(const struct scheduler *scheduler, const struct mirror_run 
            (run->copy.exists || first < ROUNDS_MAX / 2);
 }
 
-static bool are_equal(const struct strlist *a, const struct strlist *b)
-{
-    for (size_t i = 0; i < a->count; i++)
-        if (!strlist_has(b, a->items[i]))
-            return false;
-    return a->count == b->count;
-}
-
 /* A round must freeze the units that use the data now, and must not send data that a restore has outdated.
  * Returns 1 if the registry is yet to get the present group. */
 static int check_group(struct attempt_step s, const struct registry_unit *owner, struct err *err)
@@ -110,7 +102,8 @@ static int check_group(struct attempt_step s, const struct registry_unit *owner,
         if (home != NULL && (home->backup_version != 0 || scheduler_rival(s.scheduler, home) != RIVAL_NONE))
             return err_set(err, -EBUSY, "the data of %s may be outdated since the restore", home->unit);
     }
-    if (are_equal(&group.units, &known->units) && are_equal(&group.directories, &known->directories) &&
+    if (strlist_has_same(&group.units, &known->units) &&
+        strlist_has_same(&group.directories, &known->directories) &&
         group.required_count == known->required_count)
         return 0;
     if (registry_check_target(registry, &group, s.move->to, err) < 0)

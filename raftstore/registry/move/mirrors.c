@@ -77,16 +77,12 @@ static void set_phase(struct registry *registry, struct registry_move *mirror, e
 /* A directory that the group has lost would stay on both machines for ever. */
 static bool can_go_on(const struct registry_move *mirror, const struct move_group *group, const char *to)
 {
-    for (size_t i = 0; i < mirror->group.directories.count; i++)
-        if (!strlist_has(&group->directories, mirror->group.directories.items[i]))
-            return false;
-    return streq(mirror->to, to);
+    return streq(mirror->to, to) && strlist_has_all(&group->directories, &mirror->group.directories);
 }
 
 bool mirror_has_directories(const struct registry_move *mirror, const struct move_group *group)
 {
-    return mirror->group.directories.count == group->directories.count &&
-           can_go_on(mirror, group, mirror->to);
+    return strlist_has_same(&mirror->group.directories, &group->directories);
 }
 
 /* A job that uses the data of two groups is in both. */
@@ -188,7 +184,8 @@ int registry_apply_change_mirror(struct registry *registry, const Fleet__ChangeM
 static bool leaves_data(const struct registry *registry, const struct registry_move *mirror,
                         const struct move_group *moved)
 {
-    return registry->level >= FEATURE_LEVEL_RETURNS && !can_go_on(mirror, moved, mirror->to);
+    return registry->level >= FEATURE_LEVEL_RETURNS &&
+           !strlist_has_all(&moved->directories, &mirror->group.directories);
 }
 
 void registry_mirror_supersede(struct registry *registry, struct registry_move *mirror,

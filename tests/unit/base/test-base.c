@@ -256,6 +256,20 @@ static void test_strlist_split(void **state)
     strlist_done(&l);
 }
 
+static void test_strlist_subsets(void **state)
+{
+    _cleanup_(strlist_done) struct strlist abc = {0}, cab = {0}, ab = {0}, abd = {0}, none = {0};
+
+    strlist_add_split(&abc, "a b c", ' ');
+    strlist_add_split(&cab, "c a b", ' ');
+    strlist_add_split(&ab, "a b", ' ');
+    strlist_add_split(&abd, "a b d", ' ');
+    assert_true(strlist_has_all(&abc, &ab) && strlist_has_all(&abc, &none));
+    assert_false(strlist_has_all(&ab, &abc) || strlist_has_all(&abc, &abd));
+    assert_true(strlist_has_same(&abc, &cab) && strlist_has_same(&none, &none));
+    assert_false(strlist_has_same(&ab, &abc) || strlist_has_same(&abc, &ab) || strlist_has_same(&abc, &abd));
+}
+
 static void test_strlist_copy(void **state)
 {
     struct strlist from = {0}, to = {0};
@@ -510,6 +524,7 @@ int main(void)
         cmocka_unit_test(test_str_distance),
         cmocka_unit_test(test_log_is_plain_and_short),
         cmocka_unit_test(test_strlist_split),
+        cmocka_unit_test(test_strlist_subsets),
         cmocka_unit_test(test_strlist_copy),
         cmocka_unit_test(test_strlist_remove),
         cmocka_unit_test(test_an_index_grows_without_reading_its_names),

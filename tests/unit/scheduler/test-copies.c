@@ -493,15 +493,9 @@ static void step_updates(struct world *w, unsigned number)
 /* A registry that is restored from a snapshot has the same copies and revisions. */
 static void assert_restores(struct world *w, const char *name)
 {
-    struct registry_snapshot *snapshot = registry_snapshot_new(w->registry);
-    struct registry *restored = registry_new();
-    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+    struct registry *restored = registry_from_snapshot(w);
     const struct registry_unit *unit = registry_unit(w->registry, name), *other;
 
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(w->registry, snapshot);
-    assert_int_equal(registry_restore(restored, bytes.text, bytes.size, NULL), 0);
     other = registry_unit(restored, name);
     assert_int_equal(other->revision_count, unit->revision_count);
     assert_int_equal(other->excused, unit->excused);

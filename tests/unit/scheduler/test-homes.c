@@ -677,6 +677,7 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
 
 static void test_a_boot_may_hide_a_first_start_after_a_restore(void **state)
 {
+    struct registry *restored;
     struct world w;
 
     with_podman(&w);
@@ -688,6 +689,9 @@ static void test_a_boot_may_hide_a_first_start_after_a_restore(void **state)
     joins_with_use(&w, "c", 0);
     assert_true(is_assigned(&w, "a", DB));
     registers_boot(&w, "a");
+    restored = registry_from_snapshot(&w);
+    assert_int_equal(registry_recorded_home(restored, DB)->stage, HOME_BOOTED);
+    registry_free(restored);
     refuses(&w, "a", DB, "inactive");
     advance(&w, 1000);
     assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_USED);

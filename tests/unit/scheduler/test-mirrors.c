@@ -598,9 +598,7 @@ static void test_a_new_leader_keeps_the_problem_of_a_mirror(void **state)
 
 static void test_a_snapshot_has_mirrors_and_tied_leases(void **state)
 {
-    struct registry *copy = registry_new();
-    _cleanup_(strbuf_done) struct strbuf bytes = {0};
-    struct registry_snapshot *snapshot;
+    struct registry *copy;
 
     begin(AUTOMATIC);
     user_applies(w, "web.service", PLAIN "[X-Fleet]\n" WITH_DB);
@@ -612,11 +610,7 @@ static void test_a_snapshot_has_mirrors_and_tied_leases(void **state)
     assert_true(str_has_prefix(mirror()->reason, "job.service has succeeded in version "));
     assert_int_equal(strspn(strrchr(mirror()->reason, ' '), " 0123456789"),
                      strlen(mirror()->reason) - strlen("job.service has succeeded in version"));
-    snapshot = registry_snapshot_new(w->registry);
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(w->registry, snapshot);
-    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, &(struct err){0}), 0);
+    copy = registry_from_snapshot(w);
     assert_int_equal(registry_mirrors(copy)->phase, MOVE_OBSOLETE);
     assert_true(mirror_tag_needed(copy, registry_mirror_of(copy, "web.service")) ==
                 mirror_tag_needed(w->registry, mirror()));

@@ -462,9 +462,7 @@ static void a_rollout_continues_after_a_fixed_job(void **state)
 
 static void a_snapshot_has_what_a_leader_needs(void **state)
 {
-    _cleanup_(strbuf_done) struct strbuf bytes = {0};
-    struct registry *restored = registry_new();
-    struct registry_snapshot *snapshot;
+    struct registry *restored;
     struct world w;
 
     replicas_after_a_failed_job(&w, SECOND NEEDS_JOB);
@@ -472,11 +470,7 @@ static void a_snapshot_has_what_a_leader_needs(void **state)
     user_submits(&w, "seed.service", JOB(1), LAUNCHED);
     ends(&w, "seed.service", SUCCEEDED);
     user_destroys(&w, "seed.service");
-    snapshot = registry_snapshot_new(w.registry);
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(w.registry, snapshot);
-    assert_int_equal(registry_restore(restored, bytes.text, bytes.size, NULL), 0);
+    restored = registry_from_snapshot(&w);
     assert_int_equal(registry_job_state(restored, "seed.service"), JOB_SUCCEEDED);
     assert_true(registry_unit(restored, "web@1.service")->has_run);
     assert_int_not_equal(registry_rollout(registry_unit(restored, WEB))->paused_for_needs, 0);

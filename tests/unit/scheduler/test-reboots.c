@@ -291,22 +291,15 @@ static void test_a_late_step_changes_nothing(void **state)
 
 static void test_a_snapshot_keeps_the_queue_and_a_backup_cancels_it(void **state)
 {
-    _cleanup_(strbuf_done) struct strbuf bytes = {0};
-    struct registry *copy = registry_new();
+    struct registry *copy;
     const struct registry_reboot *first;
-    struct registry_snapshot *snapshot;
-    struct err err = {0};
     struct lab lab;
 
     begin(&lab, 3, 3);
     runs(&lab, X, GLOBAL);
     user_queues(&lab, "cb", .parallel = 2, .window_ms = 600000);
     reaches(&lab, 'c', REBOOT_REBOOTING);
-    snapshot = registry_snapshot_new(lab.w.registry);
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(lab.w.registry, snapshot);
-    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, &err), 0);
+    copy = registry_from_snapshot(&lab.w);
     first = registry_first_reboot(copy);
     assert_true(machine_has_reboot_mark(registry_machine(copy, lab.w.machines[2].id)));
     assert_string_equal(first->boot_id, BOOT);

@@ -112,15 +112,9 @@ static void upgrades(struct world *w)
 
 static void assert_same_after_snapshot(struct world *w, const char *name)
 {
-    struct registry_snapshot *snapshot = registry_snapshot_new(w->registry);
     const struct registry_unit *unit = registry_unit(w->registry, name), *restored;
-    _cleanup_(strbuf_done) struct strbuf bytes = {0};
-    struct registry *copy = registry_new();
+    struct registry *copy = registry_from_snapshot(w);
 
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(w->registry, snapshot);
-    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, NULL), 0);
     restored = registry_unit(copy, name);
     assert_int_equal(restored->shares_ports, unit->shares_ports);
     assert_int_equal(restored->timer != NULL, unit->timer != NULL);

@@ -70,15 +70,9 @@ static const char *obstacle(void)
 
 static void assert_snapshot_agrees(void)
 {
-    struct registry_snapshot *snapshot = registry_snapshot_new(w->registry);
-    _cleanup_(strbuf_done) struct strbuf bytes = {0};
-    struct registry *copy = registry_new();
+    struct registry *copy = registry_from_snapshot(w);
     const struct registry_unit *restored;
 
-    for (size_t i = 0; i < snapshot->count; i++)
-        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
-    registry_snapshot_free(w->registry, snapshot);
-    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, &(struct err){0}), 0);
     REGISTRY_FOREACH (restored, copy, INDEX_ALL, "") {
         assert_int_equal(restored->requirements->stop_ms, unit(restored->name)->requirements->stop_ms);
         assert_int_equal(restored->lease_deferred_at, unit(restored->name)->lease_deferred_at);

@@ -55,6 +55,19 @@ void is_restored(struct world *w, const char *name)
                                               .cluster_id = (const uint8_t *)"restored cluster"});
 }
 
+struct registry *registry_from_snapshot(struct world *w)
+{
+    struct registry_snapshot *snapshot = registry_snapshot_new(w->registry);
+    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+    struct registry *copy = registry_new();
+
+    for (size_t i = 0; i < snapshot->count; i++)
+        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
+    registry_snapshot_free(w->registry, snapshot);
+    assert_int_equal(registry_restore(copy, bytes.text, bytes.size, NULL), 0);
+    return copy;
+}
+
 void cluster_sets(struct world *w, const char *setting, const char *value)
 {
     Fleet__Setting change = FLEET__SETTING__INIT, *list[] = {&change};

@@ -158,6 +158,8 @@ void leads(struct world *w); /* A new leader begins, and knows nothing of the ma
 void may_place(struct world *w, bool placing);
 /* The registry is restored from a backup on this machine. The others belong to the old cluster. */
 void is_restored(struct world *w, const char *name);
+/* A new registry from a snapshot of the world's. The caller frees it. */
+struct registry *registry_from_snapshot(struct world *w);
 void cluster_sets(struct world *w, const char *setting, const char *value); /* NULL: the default. */
 
 void registers(struct world *w, const char *name, const char *metadata); /* "role=web"; NULL: none. */
