@@ -333,7 +333,7 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
     [XFLEET_REPLICATED_STATE] =
         {"ReplicatedState", NULL, XFLEET_LINE, state_parse_replicated, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_SERVES_SITES] =
-        {"ServesSites", NULL, XFLEET_LINE, publish_parse_serves_sites},
+        {"ServesSites", NULL, XFLEET_LINE, publish_parse_serves_sites, .era = REQUIREMENTS_FIRST},
     [XFLEET_RESTRICT_SERVICES] =
         {"RestrictServices", NULL, XFLEET_LINE, service_parse_restrict, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_PRIVATE_PORTS] =

@@ -13,18 +13,18 @@ static const struct purpose {
     bool offers_global;
 } purposes[TIES_PURPOSE_COUNT] = {
     /* It begins with the writers. No limit: a unit that is left out would go on with the old data. */
-    [TIES_LEASE] = {TIE_PEER | TIE_TIMER | TIE_ACTIVATION, SIZE_MAX},
+    [TIES_LEASE] = {TIE_PEER | TIE_TIMER | TIE_ACTIVATION, SIZE_MAX, .offers_global = false},
     /* All that may run on the data, which a global unit can do, too (homes/sharers.h). */
     [TIES_SHARERS] = {TIE_PEER | TIE_TIMER | TIE_ACTIVATION | TIE_DATA, SIZE_MAX, .offers_global = true},
     /* The least that leaves with data. The caller goes by each unit's machine, and refuses more than
        TIED_MAX. */
     [TIES_MOVE] = {TIE_PEER | TIE_TIMER | TIE_DATA_NAME, TIED_MAX + 1, .offers_global = true},
     /* The units that the planner moves together. Further ones are not waited for. */
-    [TIES_PREPARATION] = {TIE_PEER | TIE_TIMER, TIED_MAX},
+    [TIES_PREPARATION] = {TIE_PEER | TIE_TIMER, TIED_MAX, .offers_global = false},
     /* A timer is updated independently of its service. */
-    [TIES_ROLLOUT] = {TIE_PEER, TIED_MAX},
+    [TIES_ROLLOUT] = {TIE_PEER, TIED_MAX, .offers_global = false},
     /* Only a tie that the user has written is a reason to refuse a file. */
-    [TIES_REFUSAL] = {TIE_PEER, TIED_MAX + 1},
+    [TIES_REFUSAL] = {TIE_PEER, TIED_MAX + 1, .offers_global = false},
     /* No limit: a part of a group cannot be placed. The planner takes timers along later. */
     [TIES_FIRST_PLACEMENT] = {TIE_PEER, SIZE_MAX, .offers_global = true},
 };
