@@ -55,7 +55,7 @@ static void container_done(struct container *c)
 static void read_fields(int fd, char end, struct strlist *ret)
 {
     _cleanup_(freep) char *text = NULL;
-    size_t size;
+    size_t size = 0;
 
     if (file_read_fd(fd, TEXT_MAX, &text, &size) < 0)
         return;
