@@ -22,9 +22,10 @@ from vm_fleet import add_vms
 TOPIC = "streams"
 SEND_ROUND, TAKE_OVER, RETIRE = 11, 14, 7  # protocol/move_task.h
 RECORD = "/var/lib/.fleet-mirror-*[0-9]"
-WRAPPER = """#!/bin/sh
+# The watcher runs this script, too, and cannot write to /run.
+WRAPPER = f"""#!/bin/sh
 while test -e /root/hold-$1; do : >/run/held; sleep 1; done
-: >/run/task-$1
+test $1 != {SEND_ROUND} || : >/run/task-$1
 exec $0.real "$@"
 """
 # Each script ends in a step of a round, and stops the round's processes there. A new process is slow on a virtual machine.
@@ -121,6 +122,8 @@ class Pair:
         wait_until(lambda: (time.monotonic() - self.since, self.listed()), 2 * DEADLINE_S, "a round", accept=lambda seen: (
             seen[1]["failover"] == "automatic" and seen[1]["ageSeconds"] < seen[0]))
         assert not exists(self.mirror, STARTED)
+        watchers = sh(self.home, "systemctl list-units --state=running --no-legend 'watch-fleet-state@*'")
+        assert len(watchers.splitlines()) == len(NAMES), watchers
 
     def hold(self, host: Host, task: int) -> None:
         sh(host, "rm -f /run/held; touch $0; sync $0", f"/root/hold-{task}")
@@ -134,7 +137,7 @@ class Pair:
     def cut_in(self, step: str, victim: Host) -> None:
         wait_until(lambda: self.is_virtual or was_listed(self.mirror), DEADLINE_S, "a listed round")
         watched = self.home if step in ("scan", "pause") else self.mirror
-        watched.run(["bash", "-c", SLICE + STEPS[step]], timeout=DEADLINE_S)
+        watched.run(["bash", "-c", SLICE + STEPS[step]], timeout=2 * DEADLINE_S)  # As for a round in begin().
         victim.power_cut()
         if watched is not victim:
             watched.run(["bash", "-c", f"{SLICE}kill -CONT {WORKERS}; true"])
