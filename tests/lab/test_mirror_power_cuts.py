@@ -137,7 +137,7 @@ class Pair:
     def cut_in(self, step: str, victim: Host) -> None:
         wait_until(lambda: self.is_virtual or was_listed(self.mirror), DEADLINE_S, "a listed round")
         watched = self.home if step in ("scan", "pause") else self.mirror
-        watched.run(["bash", "-c", SLICE + STEPS[step]], timeout=2 * DEADLINE_S)  # As for a round in begin().
+        watched.run(["bash", "-c", SLICE + STEPS[step]], timeout=DEADLINE_S)
         victim.power_cut()
         if watched is not victim:
             watched.run(["bash", "-c", f"{SLICE}kill -CONT {WORKERS}; true"])
