@@ -124,10 +124,11 @@ def test_old_data_while_the_unit_is_stopped(cluster: Cluster) -> None:
     sh(home, "cd /var/lib; mv rename rename.old; cp -a rename.new rename")
     assert task(cluster, home, EXAMINE, ids["rename"], ids["rename"], "rename")["condition"] == SOUND
     sh(home, "cd /var/lib; rm -r rename; mv rename.old rename")
-    for script, condition in (("mount -t tmpfs tmpfs $0", OLDER), ("umount $0", SOUND)):
-        sh(home, script, "/var/lib/added")
-        assert task(cluster, home, EXAMINE, ids["added"], ids["added"], "added")["condition"] == condition
 
+    # The leader's last examination is from before the right data has returned.
+    sh(home, "mount -t tmpfs tmpfs /var/lib/added")
+    wait_until(lambda: "gone back" in ask(cluster, "list-mirrors", "added.service"), 60, "the leader to find the empty disk")
+    sh(home, "umount /var/lib/added")
     ctl(cluster, "start", *forms)
     check_kept(cluster, home, mirror, ids)
     wait_until(lambda: "--kept=" in problem(cluster, "old-data-kept"), 30, "the warning")

@@ -11,7 +11,6 @@
 #include "fleetd/scheduler/mirrors/rounds.h"
 #include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/mirrors/writers.h"
-#include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/reboots/reboots.h"
 
@@ -127,7 +126,7 @@ static void review_home(const struct step *s, const struct registry_unit *owner)
 {
     const struct registry_machine *home = registry_machine(s->scheduler->registry, s->mirror->from);
 
-    if (s->run->condition == DATA_OLDER && trial_judge_sticky(s->scheduler, s->mirror) == FATE_GOOD)
+    if (s->run->runs_on_older && s->run->knows_condition && s->run->condition == DATA_OLDER)
         propose_phase(s, MOVE_KEPT);
     else if (switchover_is_due(s->scheduler, s->mirror))
         begin_switchover(s, owner);

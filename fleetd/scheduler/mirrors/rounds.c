@@ -125,6 +125,20 @@ static bool needs_examination(struct attempt_step s, const struct mirror_run *ru
                                 trial_judge_sticky(s.scheduler, s.move) == FATE_DOWN);
 }
 
+/* The right data may have returned just before the units started. So only a later examination counts. */
+static void follow_units(struct attempt_step s, struct mirror_run *run)
+{
+    const bool ran_on_older = run->runs_on_older;
+
+    run->runs_on_older = run->condition == DATA_OLDER && trial_judge_sticky(s.scheduler, s.move) == FATE_GOOD;
+    if (!run->runs_on_older || ran_on_older)
+        return;
+    if (run->job == MIRROR_EXAMINE)
+        end_job(run);
+    run->knows_condition = false;
+    run->examined_ms = 0;
+}
+
 static void set_tag(struct attempt_step s, struct mirror_run *run)
 {
     run->attempt.tag = mirror_tag_now(s.scheduler, s.move, NULL);
@@ -294,6 +308,7 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
         move != NULL && move->kind == MOVE_SWITCHOVER && move->phase == MOVE_STOPPING;
 
     run->waiting_ms = 0;
+    follow_units(s, run);
     /* The move's tasks end those of the mirror, and must not be ended by them. */
     if (move != NULL && !awaits_last_round && (!move_is_failover(move) || run->job == MIRROR_ROUND)) {
         end_job(run);

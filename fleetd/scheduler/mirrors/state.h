@@ -57,6 +57,7 @@ struct mirror_run {
     enum data_condition condition; /* In the home's present session. */
     uint64_t examined_ms;          /* When it was asked for that; 0: it was not. */
     bool knows_condition;
+    bool runs_on_older; /* The units run, and the last examination has found older data. */
     bool was_described; /* The mirror's machine has told this leader of its copy. */
 
     /* Why a failover to the machine would fail; "": there is no such reason. */

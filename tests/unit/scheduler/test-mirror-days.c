@@ -459,6 +459,25 @@ static void test_the_mirror_of_a_stopped_unit_stays_beside_a_timer(void **state)
     assert_string_equal(records(), "mb");
 }
 
+/* A user mounts the forgotten disk, and starts the unit at once. */
+static void test_data_that_returns_just_before_the_start_keeps_its_mirror(void **state)
+{
+    for (uint64_t delay_ms = 0; delay_ms < 5000; delay_ms += 1000) {
+        if (delay_ms > 0)
+            world_done(w);
+        begin(AUTOMATIC "UpdateWatchSec=1s\n");
+        user_loads(w, DB);
+        home_boots_with(DATA_OLDER, true);
+        pass(delay_ms);
+        host("a")->condition = DATA_SOUND;
+        host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
+        user_starts(w, DB);
+        pass(30000);
+        assert_true(is_assigned(w, "a", DB));
+        assert_string_equal(records(), "mb");
+    }
+}
+
 static void test_the_first_copy_of_a_move_does_not_join_the_rounds(void **state)
 {
     Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
@@ -652,6 +671,7 @@ int main(void)
         TEST(test_a_revert_keeps_the_copy_of_a_unit_that_has_left_the_group),
         TEST(test_the_advice_names_the_first_of_two_newer_copies),
         TEST(test_the_mirror_of_a_stopped_unit_stays_beside_a_timer),
+        TEST(test_data_that_returns_just_before_the_start_keeps_its_mirror),
         TEST(test_the_first_copy_of_a_move_does_not_join_the_rounds),
         TEST(test_a_replaced_copy_outlasts_a_new_mirror_of_older_data),
         TEST(test_a_copy_of_unknown_generation_stays_until_it_is_compared),
