@@ -237,12 +237,12 @@ def test_each_copy_equals_the_frozen_original(cluster: Cluster) -> None:
     check_copies(cluster)
 
 
-@lab_test(tier="long", hosts=2, deadline_s=900)
+@lab_test(tier="long", topic="features", hosts=2, deadline_s=900)
 def test_a_home_on_xfs(cluster: Cluster) -> None:
     check_copies_from(cluster, "xfs")
 
 
-@lab_test(tier="long", hosts=2, deadline_s=900)
+@lab_test(tier="long", topic="features", hosts=2, deadline_s=900)
 def test_a_home_on_btrfs(cluster: Cluster) -> None:
     check_copies_from(cluster, "btrfs")
 
