@@ -88,7 +88,9 @@ def undo(cluster: Cluster, output: str) -> str:
 
 
 def contents(cluster: Cluster, command: str = "pg_dump --create -d shop --exclude-table-data=orders") -> list[str]:
-    return [line for line in shell(cluster, f"{ADMIN} connect postgres {command}").splitlines() if "restrict " not in line]
+    """Without the warnings that fleetctl prints when a machine is slow."""
+    shell(cluster, f"{ADMIN} connect postgres {command} >contents.sql")
+    return shell(cluster, "grep -v 'restrict ' contents.sql").splitlines()
 
 
 def ledger(cluster: Cluster, name: str) -> list[str]:
@@ -225,7 +227,8 @@ def restore_old_snapshots(cluster: Cluster) -> None:
     assert "dumps of postgres-admin.service is saved" in output and "@" not in output, output
     shell(cluster, f"fleetctl restore --replace --before={time} postgres/")
     # The recovery from a frozen copy advances sequences.
-    assert all("setval" in line for line in set(contents(cluster)) ^ set(before))
+    differences = set(contents(cluster)) ^ set(before)
+    assert all("setval" in line for line in differences), differences
 
 
 @lab_test(tier="long")
