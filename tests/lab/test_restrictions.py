@@ -329,6 +329,8 @@ def test_needed_services_work_in_every_kind_of_start(cluster: Cluster) -> None:
     wait_works("part", "mover")
     two.boot()
     wait_works("web@1")
+    # A stop during the wait of Notify=healthy can take all of TimeoutStopSec=.
+    wait_until(lambda: two.is_active("web@1"), 60, "web@1 to be healthy")
     two.reboot()
     wait_works("web@1")
 
