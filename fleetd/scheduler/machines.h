@@ -111,7 +111,8 @@ struct host {
     struct name_index reports_by_unit, assignments_by_unit; /* Near the id, which a lookup has just read. */
     enum machine_state state;                               /* Set by host_set_state(). */
     uint64_t session_id;                                    /* 0: no session. */
-    uint64_t heard_ms;       /* The last heartbeat or message, or when this leader began. */
+    uint64_t message_ms;     /* Its last heartbeat or message to this leader; 0: there was none. */
+    uint64_t heard_ms;       /* The same, or when this leader began, plus any excused silence. */
     bool called;             /* It has opened a session with this leader, and so reported what it has. */
     uint64_t lease_until_ms; /* All leases that it may hold have ended then, by this host's clock; 0: it never
                                 had one. */

@@ -222,7 +222,7 @@ static uint64_t silence_ms(const struct inquiry *q)
 {
     if (q->asker == BY_FORECAST || q->home == NULL)
         return UINT64_MAX;
-    return q->home_state == MACHINE_READY ? q->written_ms : q->home->heard_ms;
+    return q->home_state == MACHINE_READY ? q->written_ms : q->home->message_ms;
 }
 
 static void judge_loss(struct inquiry *q)

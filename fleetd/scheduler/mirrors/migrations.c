@@ -47,7 +47,7 @@ static void note_start(const struct scheduler *scheduler, struct mirror_run *run
         (start == migration->start && start != START_RUNNING))
         return;
     if (start != START_DUE && migration->start != START_RUNNING && has_ended_before(migration, &run->copy))
-        migration->begin_ms = unseen_ms(scheduler);
+        migration->begin_ms = run->first_tag != 0 ? unseen_ms(scheduler) : 0;
     if (start != START_DUE)
         migration->end_ms = scheduler->now_ms;
     migration->start = start;
@@ -61,6 +61,7 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     _cleanup_(freep) char *directories = NULL;
     struct name_map starts = {0};
     const uint64_t before = run->tag;
+    uint64_t needed;
 
     if (!run->awaits_start && run->tag_version == registry_version(registry))
         return;
@@ -70,7 +71,8 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     run->tag = mirror_tag_now(scheduler, mirror, &starts);
     run->tag_version = registry_version(registry);
     run->tag_ms = scheduler->now_ms;
-    run->awaits_start = run->tag != mirror_tag_needed(registry, mirror);
+    needed = mirror_tag_needed(registry, mirror);
+    run->awaits_start = run->tag != needed;
     if (run->tag != before && run->tag != 0) /* A new revision may need other programs. */
         run->check_ms = 0;
 
@@ -79,7 +81,9 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     *NAME_MAP_ENSURE(&starts, directories, enum first_start) = START_OVER;
     NAME_MAP_FOREACH (const enum first_start, start, &starts)
         note_start(scheduler, run, name_map_name(start), *start);
-    run->first_tag = run->first_tag ?: mirror_tag_needed(registry, mirror);
+    run->first_tag = run->first_tag ?: needed;
+    if (run->first_tag == needed)
+        run->open_tag = run->tag;
     if (run->tag != 0 && run->copy.tag == run->tag)
         run->first_tag = run->tag;
     NAME_MAP_FOREACH (struct migration, migration, &run->migrations)
@@ -116,14 +120,15 @@ enum migration_risk migrations_judge(const struct scheduler *scheduler, const st
                                      const struct mirror_run *run, uint64_t silent_ms)
 {
     const struct mirror_copy *copy = &run->copy;
-    const bool has_first_tag = copy->tag != 0 && copy->tag == run->first_tag;
+    const bool has_first_tag = copy->tag != 0 && copy->tag == run->first_tag,
+               has_open_tag = copy->tag != 0 && copy->tag == run->open_tag;
 
     if (copy->tag == mirror_tag_needed(scheduler->registry, mirror))
         return MIGRATION_NONE;
     if (copy->tag != 0 && copy->tag == mirror_tag_now(scheduler, mirror, NULL))
         return MIGRATION_LATE;
     if (silent_ms == UINT64_MAX || run->first_tag == 0 ||
-        (!has_first_tag && copy->moment_ms < (int64_t)run->since_ms))
+        (!has_first_tag && !has_open_tag && copy->moment_ms < (int64_t)run->since_ms))
         return MIGRATION_LOST;
     NAME_MAP_FOREACH (const struct migration, migration, &run->migrations)
         if (migration->begin_ms <= silent_ms && !has_ended_before(migration, copy) &&

@@ -127,12 +127,12 @@ static bool is_unwatched(const struct scheduler *scheduler, const struct registr
 }
 
 /* The first instance with a revision migrates the data, if any does. It may start after a pause of the
- * rollout, or when its machine tries again after an error. */
+ * rollout, or when its machine tries again after an error. 'rollout' may be NULL. */
 static enum first_start find_first_start(const struct scheduler *scheduler,
                                          const struct registry_move *mirror,
-                                         const struct registry_unit *owner, const struct registry_unit *only)
+                                         const struct registry_unit *owner, const struct registry_unit *only,
+                                         const struct registry_revision *rollout)
 {
-    const struct registry_revision *rollout = registry_rollout(owner);
     const bool rolls = rollout != NULL && rollout->state == ROLLOUT_RUNNING;
     const struct registry_unit *unit;
     bool is_due = false, has_begun = false;
@@ -163,12 +163,12 @@ struct open_starts {
 };
 
 static void add_start(const struct scheduler *scheduler, const struct registry_move *mirror,
-                      const struct registry_unit *named, struct open_starts *starts)
+                      const struct registry_unit *named, const struct registry_revision *rollout,
+                      struct open_starts *starts)
 {
     const struct registry_unit *owner = registry_history_owner(scheduler->registry, named),
                                *only = named != owner ? named : NULL, *unit;
-    const struct registry_revision *rollout = registry_rollout(owner);
-    const enum first_start start = find_first_start(scheduler, mirror, owner, only);
+    const enum first_start start = find_first_start(scheduler, mirror, owner, only, rollout);
 
     starts->sum += start * hash_of(named->name);
     starts->is_running = starts->is_running || start == START_RUNNING;
@@ -176,13 +176,29 @@ static void add_start(const struct scheduler *scheduler, const struct registry_m
          starts->all != NULL && (unit = registry_rollout_instance(scheduler->registry, owner, i)) != NULL;
          i++) {
         _cleanup_(freep) char *key = NULL;
+        enum first_start *entry;
 
         if ((only != NULL && unit != only) || unit->requirements->job.run_once)
             continue;
         key = xasprintf("%s %s", named->name, unit->content->hash);
-        *NAME_MAP_ENSURE(starts->all, key, enum first_start) =
-            rollout == NULL || unit->content == rollout->content ? start : START_OVER;
+        entry = NAME_MAP_ENSURE(starts->all, key, enum first_start); /* A new one is START_OVER. */
+        if (rollout == NULL || unit->content == rollout->content)
+            *entry = start;
     }
+}
+
+/* The start of a replaced rollout goes on until its instances get a later revision. */
+static void add_starts(const struct scheduler *scheduler, const struct registry_move *mirror,
+                       const struct registry_unit *named, struct open_starts *starts)
+{
+    const struct registry_unit *owner = registry_history_owner(scheduler->registry, named);
+    const struct registry_revision *rollout = registry_rollout(owner), *earlier = rollout;
+
+    add_start(scheduler, mirror, named, rollout, starts);
+    while (earlier != NULL && (earlier = registry_revision(owner, earlier->number - 1)) != NULL &&
+           earlier->state == ROLLOUT_REPLACED)
+        if (earlier->content != rollout->content && !earlier->healthy)
+            add_start(scheduler, mirror, named, earlier, starts);
 }
 
 uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror,
@@ -196,7 +212,7 @@ uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry
         if (replica_of(scheduler->registry, mirror, i) != NULL)
             name_set_add(&names, mirror->group.units.items[i]);
     NAME_SET_FOREACH (entry, &names)
-        add_start(scheduler, mirror, registry_unit(scheduler->registry, entry->name), &open);
+        add_starts(scheduler, mirror, registry_unit(scheduler->registry, entry->name), &open);
     return open.is_running ? 0 : tag_of(mirror_tag_needed(scheduler->registry, mirror) - 1 + open.sum);
 }
 

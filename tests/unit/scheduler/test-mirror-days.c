@@ -3,6 +3,7 @@
  * unit. */
 #include <config.h>
 
+#include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/reboots/queue.h"
 #include "tests/unit/scheduler/mirror-world.h"
 
@@ -76,6 +77,38 @@ static void test_a_paused_rollout_blocks_nothing(void **state)
     in_both_roles(paused_rollout);
 }
 
+/* The mirror describes its copy only after the release. */
+static void test_a_release_ends_a_paused_rollout_under_a_new_leader(void **state)
+{
+    begin_with_site(AUTOMATIC);
+    site_begins_update();
+    user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    pass(120000);
+    host("b")->delay_ms[MOVE_TASK_LOOK] = 1000;
+    home_dies(true);
+    pass(500);
+    user_applies(w, SITE, ON_C "[Service]\nNice=2\n");
+    lab.is_slow_to_start = false;
+    pass(2 * LOST_MS);
+    assert_int_equal(home(), 'b');
+    assert_piece(last_move()->remark, "repeat any migration");
+}
+
+static void test_a_start_that_has_ended_before_the_election_blocks(void **state)
+{
+    begin_with_site(AUTOMATIC);
+    site_begins_update();
+    user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    pass(120000);
+    host("b")->delay_ms[MOVE_TASK_LOOK] = 1000;
+    reports(w, "c", SITE, "active");
+    home_dies(true);
+    pass(500);
+    user_applies(w, SITE, ON_C "[Service]\nNice=2\n");
+    pass(2 * LOST_MS);
+    assert_waits("may lack a migration");
+}
+
 static void test_a_long_first_start_is_a_problem_and_blocks_as_forecast(void **state)
 {
     begin_with_site(AUTOMATIC);
@@ -131,6 +164,25 @@ static void release_in_the_outage(bool is_leader)
 static void test_a_release_during_the_outage_only_warns(void **state)
 {
     in_both_roles(release_in_the_outage);
+}
+
+/* The failure detector does not count the leader's standstill as silence. */
+static void standstill_after_the_release(bool is_leader)
+{
+    begin_with_site(AUTOMATIC);
+    home_dies(is_leader);
+    pass(is_leader ? STEP_MS : 500);
+    user_applies(w, SITE, ON_C UPDATE);
+    pass(500);
+    scheduler_excuse_silence(w->scheduler, TTL_MS);
+    pass(2 * LOST_MS);
+    assert_int_equal(home(), 'b');
+    assert_piece(last_move()->remark, "repeat any migration");
+}
+
+static void test_a_slow_leader_does_not_date_a_release_before_the_outage(void **state)
+{
+    in_both_roles(standstill_after_the_release);
 }
 
 static void test_a_revision_that_has_not_started_blocks_nothing(void **state)
@@ -648,10 +700,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_paused_rollout_blocks_nothing),
+        TEST(test_a_release_ends_a_paused_rollout_under_a_new_leader),
+        TEST(test_a_start_that_has_ended_before_the_election_blocks),
         TEST(test_a_long_first_start_is_a_problem_and_blocks_as_forecast),
         TEST(test_a_loss_beyond_the_limit_is_a_problem),
         TEST(test_instances_without_a_lease_are_a_problem_and_block),
         TEST(test_a_release_during_the_outage_only_warns),
+        TEST(test_a_slow_leader_does_not_date_a_release_before_the_outage),
         TEST(test_a_revision_that_has_not_started_blocks_nothing),
         TEST(test_the_late_start_of_a_replaced_unit_blocks),
         TEST(test_a_job_blocks_only_if_it_began_within_the_lease),
