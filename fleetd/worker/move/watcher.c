@@ -49,12 +49,14 @@ static int take_all(const struct inventories *all, struct err *err)
     return r;
 }
 
-/* Returns the heartbeat's descriptor. */
+/* Returns the heartbeat's descriptor, or -ENOENT if the data has no mirror. */
 static int begin(const char *key, struct err *err)
 {
     _cleanup_(inventories_done) struct inventories all = inventories_lock(key, false);
     _cleanup_(closep) int heartbeat = -1;
 
+    if (all.directory < 0)
+        return err_set(err, -errno, "cannot open " STATE_INVENTORIES "%s: %m", key);
     unseal(&all);
     heartbeat = openat(all.directory, INVENTORY_HEARTBEAT, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (heartbeat < 0 || flock(heartbeat, LOCK_EX) < 0 || futimens(heartbeat, NULL) < 0 ||
@@ -85,8 +87,8 @@ int watcher_run(const char *program, const char *key, struct err *err)
     sigset_t signals;
     int64_t last_ns;
 
-    if (heartbeat < 0)
-        return heartbeat;
+    if (heartbeat < 0) /* A failover ends the mirror while the units start. */
+        return heartbeat == -ENOENT ? 0 : heartbeat;
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, NULL);
