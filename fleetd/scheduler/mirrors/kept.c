@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/move/attempt.h"
+#include "fleetd/scheduler/move/returns.h"
 #include "fleetd/scheduler/move/trial.h"
 
 static const char *describe(const struct registry_move *move)
@@ -74,7 +75,10 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
                 (best->is_newer ||
                  (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
-    must_wait = registry_move_of(scheduler->registry, unit->name) != NULL;
+    must_wait = registry_move_of(scheduler->registry, unit->name) != NULL ||
+                (is_better && returns_is_possible(scheduler, best));
+    if (is_better && best->trial.count > 0)
+        out->depends_on_time = true;
     strbuf_addf(&reason,
                 "%s keeps %s, in .fleet-move-%" PRIu64
                 "-* beside the state directory or among Podman's volumes; ",

@@ -113,6 +113,12 @@ static bool is_void(const struct scheduler *scheduler, const struct registry_mov
            (move_is_failover(move) && move->digest == 0);
 }
 
+bool returns_is_possible(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    return move->trial.count > 0 && !is_void(scheduler, move) &&
+           check_return(scheduler, move, &(struct err){0}) == 0;
+}
+
 static enum unit_fate follow(struct scheduler *scheduler, const struct registry_move *move, char **ret_cause)
 {
     struct trial *trial = NAME_MAP_ENSURE(&scheduler->trials->by_unit, move_unit(move), struct trial);
