@@ -47,7 +47,7 @@ static void note_start(const struct scheduler *scheduler, struct mirror_run *run
         (start == migration->start && start != START_RUNNING))
         return;
     if (start != START_DUE && migration->start != START_RUNNING && has_ended_before(migration, &run->copy))
-        migration->begin_ms = run->first_tag != 0 ? unseen_ms(scheduler) : 0;
+        migration->begin_ms = unseen_ms(scheduler);
     if (start != START_DUE)
         migration->end_ms = scheduler->now_ms;
     migration->start = start;
@@ -82,7 +82,7 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     NAME_MAP_FOREACH (const enum first_start, start, &starts)
         note_start(scheduler, run, name_map_name(start), *start);
     run->first_tag = run->first_tag ?: needed;
-    if (run->first_tag == needed)
+    if (!run->was_described && run->first_tag == needed && run->tag != 0)
         run->open_tag = run->tag;
     if (run->tag != 0 && run->copy.tag == run->tag)
         run->first_tag = run->tag;
@@ -91,8 +91,7 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
             has_ended_before(migration, &run->copy))
             name_map_remove(&run->migrations, migration);
         else if (name_map_get(&starts, name_map_name(migration)) == NULL)
-            *migration = (struct migration){migration->begin_ms, migration->end_ms,
-                                            .start = START_DUE}; /* It may return. */
+            migration->start = START_DUE; /* It may return. */
         else if (run->tag != 0 && run->copy.tag == run->tag)
             *migration = (struct migration){.start = migration->start};
     name_map_done(&starts, NULL);

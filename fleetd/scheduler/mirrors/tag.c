@@ -162,9 +162,9 @@ struct open_starts {
     struct name_map *all;
 };
 
-static void add_start(const struct scheduler *scheduler, const struct registry_move *mirror,
-                      const struct registry_unit *named, const struct registry_revision *rollout,
-                      struct open_starts *starts)
+static enum first_start add_start(const struct scheduler *scheduler, const struct registry_move *mirror,
+                                  const struct registry_unit *named, const struct registry_revision *rollout,
+                                  struct open_starts *starts)
 {
     const struct registry_unit *owner = registry_history_owner(scheduler->registry, named),
                                *only = named != owner ? named : NULL, *unit;
@@ -185,20 +185,22 @@ static void add_start(const struct scheduler *scheduler, const struct registry_m
         if (rollout == NULL || unit->content == rollout->content)
             *entry = start;
     }
+    return start;
 }
 
-/* The start of a replaced rollout goes on until its instances get a later revision. */
+/* The start of a replaced or failed rollout goes on until its instances get a later revision. The newest
+ * start that is not over counts. */
 static void add_starts(const struct scheduler *scheduler, const struct registry_move *mirror,
                        const struct registry_unit *named, struct open_starts *starts)
 {
     const struct registry_unit *owner = registry_history_owner(scheduler->registry, named);
-    const struct registry_revision *rollout = registry_rollout(owner), *earlier = rollout;
+    const struct registry_revision *rollout = registry_rollout(owner);
 
-    add_start(scheduler, mirror, named, rollout, starts);
-    while (earlier != NULL && (earlier = registry_revision(owner, earlier->number - 1)) != NULL &&
-           earlier->state == ROLLOUT_REPLACED)
-        if (earlier->content != rollout->content && !earlier->healthy)
-            add_start(scheduler, mirror, named, earlier, starts);
+    while (add_start(scheduler, mirror, named, rollout, starts) == START_OVER && rollout != NULL) {
+        rollout = registry_revision(owner, rollout->number - 1);
+        if (rollout == NULL || (rollout->state != ROLLOUT_REPLACED && rollout->state != ROLLOUT_FAILED))
+            return;
+    }
 }
 
 uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror,

@@ -56,12 +56,17 @@ static void site_begins_update(void)
     begins(w, "c", SITE);
 }
 
-static void paused_rollout(bool is_leader)
+static void begin_with_paused_start(void)
 {
     begin_with_site(AUTOMATIC);
     site_begins_update();
     user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
     pass(120000);
+}
+
+static void paused_rollout(bool is_leader)
+{
+    begin_with_paused_start();
     assert_true(would_fail_over());
     assert_null(problem(PROBLEM_FAILOVER_BLOCKED));
     home_dies(is_leader);
@@ -77,36 +82,58 @@ static void test_a_paused_rollout_blocks_nothing(void **state)
     in_both_roles(paused_rollout);
 }
 
-/* The mirror describes its copy only after the release. */
-static void test_a_release_ends_a_paused_rollout_under_a_new_leader(void **state)
+static void leading_home_dies_with_a_slow_mirror(void)
 {
-    begin_with_site(AUTOMATIC);
-    site_begins_update();
-    user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
-    pass(120000);
     host("b")->delay_ms[MOVE_TASK_LOOK] = 1000;
     home_dies(true);
     pass(500);
-    user_applies(w, SITE, ON_C "[Service]\nNice=2\n");
+}
+
+static void assert_fails_over_with_a_warning(void)
+{
     lab.is_slow_to_start = false;
     pass(2 * LOST_MS);
     assert_int_equal(home(), 'b');
     assert_piece(last_move()->remark, "repeat any migration");
 }
 
+static void test_a_paused_rollout_may_end_before_a_new_leader_knows_the_copy(void **state)
+{
+    begin_with_paused_start();
+    leading_home_dies_with_a_slow_mirror();
+    user_applies(w, SITE, ON_C "[Service]\nNice=2\n");
+    assert_fails_over_with_a_warning();
+    for (int i = 0; i < 2; i++) {
+        world_done(w);
+        begin_with_paused_start();
+        leading_home_dies_with_a_slow_mirror();
+        user_changes_rollout(w, SITE,
+                             i == 0 ? FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK
+                                    : FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME);
+        pass(1000);
+        assert_fails_over_with_a_warning();
+    }
+}
+
 static void test_a_start_that_has_ended_before_the_election_blocks(void **state)
 {
-    begin_with_site(AUTOMATIC);
-    site_begins_update();
-    user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
-    pass(120000);
-    host("b")->delay_ms[MOVE_TASK_LOOK] = 1000;
+    begin_with_paused_start();
     reports(w, "c", SITE, "active");
-    home_dies(true);
-    pass(500);
+    leading_home_dies_with_a_slow_mirror();
     user_applies(w, SITE, ON_C "[Service]\nNice=2\n");
     pass(2 * LOST_MS);
     assert_waits("may lack a migration");
+}
+
+/* The new leader cannot ask the home, so only the copy's tag shows that the start is over. */
+static void test_a_release_replaces_a_watched_revision_on_the_lost_home(void **state)
+{
+    begin(AUTOMATIC);
+    user_applies(w, DB, AUTOMATIC "UpdateWatchSec=1min\n" UPDATE);
+    pass(5000);
+    leading_home_dies_with_a_slow_mirror();
+    user_submits(w, DB, AUTOMATIC "[Service]\nNice=2\n", LAUNCHED);
+    assert_fails_over_with_a_warning();
 }
 
 static void test_a_long_first_start_is_a_problem_and_blocks_as_forecast(void **state)
@@ -175,9 +202,7 @@ static void standstill_after_the_release(bool is_leader)
     user_applies(w, SITE, ON_C UPDATE);
     pass(500);
     scheduler_excuse_silence(w->scheduler, TTL_MS);
-    pass(2 * LOST_MS);
-    assert_int_equal(home(), 'b');
-    assert_piece(last_move()->remark, "repeat any migration");
+    assert_fails_over_with_a_warning();
 }
 
 static void test_a_slow_leader_does_not_date_a_release_before_the_outage(void **state)
@@ -641,12 +666,13 @@ static void failover_fails(bool is_leader)
     assert_int_equal(home(), 'b');
 }
 
-/* A second move would be refused, and the return needs the kept copy. */
+/* A second move would be refused, also if the return begins first. The return needs the kept copy. */
 static void pass_with_a_return(unsigned total_ms)
 {
     for (unsigned ms = 0; ms < total_ms; ms += STEP_MS) {
         pass(STEP_MS);
-        if (registry_move_of(w->registry, DB) != NULL && problem(PROBLEM_OLD_DATA_KEPT) != NULL)
+        if ((registry_move_of(w->registry, DB) != NULL || host("b")->asked[MOVE_TASK_DIGEST] == 0) &&
+            problem(PROBLEM_OLD_DATA_KEPT) != NULL)
             assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl status db.service");
     }
 }
@@ -700,7 +726,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_paused_rollout_blocks_nothing),
-        TEST(test_a_release_ends_a_paused_rollout_under_a_new_leader),
+        TEST(test_a_paused_rollout_may_end_before_a_new_leader_knows_the_copy),
+        TEST(test_a_release_replaces_a_watched_revision_on_the_lost_home),
         TEST(test_a_start_that_has_ended_before_the_election_blocks),
         TEST(test_a_long_first_start_is_a_problem_and_blocks_as_forecast),
         TEST(test_a_loss_beyond_the_limit_is_a_problem),
