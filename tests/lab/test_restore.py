@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import updates
 from fleet import Cluster
 from lab import Host, wait_until
 from pages import example
@@ -354,6 +355,9 @@ def rename(cluster: Cluster) -> None:
 
 @lab_test(tier="long", topic="streams")
 def test_undo_from_and_interruptions(cluster: Cluster) -> None:
+    """With Rust's coreutils. The other tests have GNU's."""
+    for host in cluster.hosts:
+        updates.use_rust_coreutils(host)
     assert "fleetctl add backup" in shell(cluster, "fleetctl restore db", 1)
     set_up_vault(cluster)
     cluster.wait_voters(3)
