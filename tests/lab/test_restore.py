@@ -103,6 +103,12 @@ def wait_writes(cluster: Cluster, name: str) -> None:
     wait_until(lambda: set(ledger(cluster, name)[count:]) - {"failed"}, 120, f"{name} to write")
 
 
+def use_rust_coreutils(cluster: Cluster) -> None:
+    """The add-ons' scripts must work with them. The tests without this call have GNU's."""
+    for host in cluster.hosts:
+        updates.use_rust_coreutils(host)
+
+
 def set_up_postgres(cluster: Cluster, prefix: str = "") -> None:
     for host in cluster.hosts:
         prepare_host(cluster, host)
@@ -193,6 +199,7 @@ def restore_a_broken_server(cluster: Cluster) -> None:
 
 @lab_test(tier="long")
 def test_one_database_returns_while_the_other_serves(cluster: Cluster) -> None:
+    use_rust_coreutils(cluster)
     set_up_postgres(cluster)
     start_writers(cluster)
     add_backup(cluster)
@@ -294,7 +301,8 @@ def held_restore(cluster: Cluster, command: str) -> Iterator[tuple[subprocess.Po
     [home] = cluster.where_truly("db.service")
     note(cluster, "db", "later")
     home.write("/run/hold", "")
-    client = cluster.hosts[0].popen(["sh", "-c", f"echo $$ >/run/client; exec env --default-signal {command} --replace db"],
+    with_sigint = "perl -e '$SIG{INT} = DEFAULT; exec @ARGV'"
+    client = cluster.hosts[0].popen(["sh", "-c", f"echo $$ >/run/client; exec {with_sigint} {command} --replace db"],
                                     stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     wait_until(lambda: home.show("db.service", "ActiveState") == "deactivating", 120, "the stop")
     yield client, home
@@ -355,9 +363,7 @@ def rename(cluster: Cluster) -> None:
 
 @lab_test(tier="long", topic="streams")
 def test_undo_from_and_interruptions(cluster: Cluster) -> None:
-    """With Rust's coreutils. The other tests have GNU's."""
-    for host in cluster.hosts:
-        updates.use_rust_coreutils(host)
+    use_rust_coreutils(cluster)
     assert "fleetctl add backup" in shell(cluster, "fleetctl restore db", 1)
     set_up_vault(cluster)
     cluster.wait_voters(3)
