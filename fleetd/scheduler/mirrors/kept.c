@@ -5,7 +5,6 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/move/attempt.h"
-#include "fleetd/scheduler/move/returns.h"
 #include "fleetd/scheduler/move/trial.h"
 
 static const char *describe(const struct registry_move *move)
@@ -54,6 +53,13 @@ static const struct registry_move *find_best(const struct scheduler *scheduler, 
     return best;
 }
 
+/* Whether the leader begins a return when the move's trial fails. */
+static bool can_return(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    return move->trial.count > 0 && !trial_is_void(scheduler, move) &&
+           trial_check_return(scheduler, move, &(struct err){0}) == 0;
+}
+
 /* A user who follows only the advice must not delete the best copy. */
 bool kept_find_problem(const struct scheduler *scheduler, const struct registry_unit *unit,
                        struct findings *out)
@@ -76,7 +82,7 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
                 (best->is_newer ||
                  (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
     must_wait = registry_move_of(scheduler->registry, unit->name) != NULL ||
-                (is_better && returns_is_possible(scheduler, best));
+                (is_better && can_return(scheduler, best));
     if (is_better && best->trial.count > 0)
         out->depends_on_time = true;
     strbuf_addf(&reason,

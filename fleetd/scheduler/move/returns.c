@@ -5,7 +5,6 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/mirrors/choice.h"
-#include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/status.h"
 
@@ -64,26 +63,6 @@ static enum unit_fate judge(const struct scheduler *scheduler, const struct regi
     return all;
 }
 
-static int check_return(const struct scheduler *scheduler, const struct registry_move *move, struct err *err)
-{
-    const struct registry *registry = scheduler->registry;
-    _cleanup_(move_group_done) struct move_group group = {0};
-    _cleanup_(freep) char *misfit = NULL;
-
-    if (!attempt_can_ask(scheduler, move->from) ||
-        scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, move->from)))
-        return err_set(err, -EBUSY, "%s is down", scheduler_hostname(scheduler, move->from));
-    if (move->phase != MOVE_DONE)
-        return -EAGAIN;
-    if (move_group_find(registry, move_unit(move), &group, err) < 0 ||
-        registry_check_new_move(registry, &group, move->from, err) < 0)
-        return -EBUSY;
-    if (move_group_rolling_unit(registry, &group) != NULL)
-        return err_set(err, -EBUSY, "%s is being rolled out", move_group_rolling_unit(registry, &group));
-    misfit = move_return_misfit(scheduler, &group, move->from);
-    return misfit != NULL ? err_set(err, -EBUSY, "%s", misfit) : 0;
-}
-
 static void propose_return(struct scheduler *scheduler, const struct registry_move *move, const char *cause,
                            struct effects *out)
 {
@@ -102,23 +81,6 @@ static void propose_return(struct scheduler *scheduler, const struct registry_mo
     mirror_avoid_machine(scheduler, move_unit(move), move->to);
 }
 
-/* Whether the unit has got another home since, or there is nothing to return to. */
-static bool is_void(const struct scheduler *scheduler, const struct registry_move *move)
-{
-    const struct registry_unit *unit = registry_unit(scheduler->registry, move_unit(move));
-    const struct registry_home *home = unit != NULL ? registry_home_of(scheduler->registry, unit) : NULL;
-
-    return home == NULL || !streq(home->machine_id, move->to) ||
-           attempt_machine_is_removed(scheduler, move->from) || move->reason[0] != '\0' ||
-           (move_is_failover(move) && move->digest == 0);
-}
-
-bool returns_is_possible(const struct scheduler *scheduler, const struct registry_move *move)
-{
-    return move->trial.count > 0 && !is_void(scheduler, move) &&
-           check_return(scheduler, move, &(struct err){0}) == 0;
-}
-
 static enum unit_fate follow(struct scheduler *scheduler, const struct registry_move *move, char **ret_cause)
 {
     struct trial *trial = NAME_MAP_ENSURE(&scheduler->trials->by_unit, move_unit(move), struct trial);
@@ -131,13 +93,13 @@ static enum unit_fate follow(struct scheduler *scheduler, const struct registry_
         (void)err_set(&trial->obstacle, -EBUSY, "%s does not respond",
                       scheduler_hostname(scheduler, move->to));
     fate = judge(scheduler, move, trial, ret_cause);
-    return fate == FATE_DOWN && check_return(scheduler, move, &trial->obstacle) < 0 ? FATE_OPEN : fate;
+    return fate == FATE_DOWN && trial_check_return(scheduler, move, &trial->obstacle) < 0 ? FATE_OPEN : fate;
 }
 
 static void review(struct scheduler *scheduler, const struct registry_move *move, struct effects *out)
 {
     _cleanup_(freep) char *cause = NULL;
-    const enum unit_fate fate = is_void(scheduler, move) ? FATE_GOOD : follow(scheduler, move, &cause);
+    const enum unit_fate fate = trial_is_void(scheduler, move) ? FATE_GOOD : follow(scheduler, move, &cause);
     Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
 
     if (fate == FATE_OPEN || scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_MOVE]))

@@ -6,9 +6,6 @@
 
 /* Why the units of a failed trial cannot return yet; NULL: it has not failed, or they can. Borrowed. */
 const char *returns_obstacle(const struct scheduler *scheduler, const struct registry_move *move);
-/* Whether the units would return now if their trial failed. */
-bool returns_is_possible(const struct scheduler *scheduler, const struct registry_move *move);
-
 /* The controller (turn.c). */
 void returns_init(struct scheduler *scheduler);
 void returns_review(struct scheduler *scheduler, struct effects *out);

@@ -3,7 +3,9 @@
 
 #include "fleetd/scheduler/move/trial.h"
 
+#include "base/cleanup.h"
 #include "fleetd/scheduler/mirrors/state.h"
+#include "fleetd/scheduler/move/fit.h"
 
 #define SETTLING_MS 20000u /* A unit may exit for this long, as while its database recovers. */
 
@@ -88,4 +90,34 @@ bool trial_has_returned(const struct registry *registry, const char *unit, uint6
         if (move->undoes > version && strlist_has(&move->group.units, unit))
             return true;
     return false;
+}
+
+bool trial_is_void(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, move_unit(move));
+    const struct registry_home *home = unit != NULL ? registry_home_of(scheduler->registry, unit) : NULL;
+
+    return home == NULL || !streq(home->machine_id, move->to) ||
+           attempt_machine_is_removed(scheduler, move->from) || move->reason[0] != '\0' ||
+           (move_is_failover(move) && move->digest == 0);
+}
+
+int trial_check_return(const struct scheduler *scheduler, const struct registry_move *move, struct err *err)
+{
+    const struct registry *registry = scheduler->registry;
+    _cleanup_(move_group_done) struct move_group group = {0};
+    _cleanup_(freep) char *misfit = NULL;
+
+    if (!attempt_can_ask(scheduler, move->from) ||
+        scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, move->from)))
+        return err_set(err, -EBUSY, "%s is down", scheduler_hostname(scheduler, move->from));
+    if (move->phase != MOVE_DONE)
+        return -EAGAIN;
+    if (move_group_find(registry, move_unit(move), &group, err) < 0 ||
+        registry_check_new_move(registry, &group, move->from, err) < 0)
+        return -EBUSY;
+    if (move_group_rolling_unit(registry, &group) != NULL)
+        return err_set(err, -EBUSY, "%s is being rolled out", move_group_rolling_unit(registry, &group));
+    misfit = move_return_misfit(scheduler, &group, move->from);
+    return misfit != NULL ? err_set(err, -EBUSY, "%s", misfit) : 0;
 }

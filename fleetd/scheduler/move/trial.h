@@ -25,3 +25,8 @@ void trial_add_units(const struct scheduler *scheduler, const struct registry_mo
 
 /* Whether the unit has returned since this version of the registry. */
 bool trial_has_returned(const struct registry *registry, const char *unit, uint64_t version);
+
+/* Whether the unit has got another home since, or there is nothing to return to. */
+bool trial_is_void(const struct scheduler *scheduler, const struct registry_move *move);
+/* Fails if the units cannot return now; with -EAGAIN and no text while the move is not done. */
+int trial_check_return(const struct scheduler *scheduler, const struct registry_move *move, struct err *err);
