@@ -3,6 +3,7 @@
 
 #include "fleetd/worker/move/users.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -339,6 +340,7 @@ static int look_once(int directory, const struct users_search *search, struct er
         return -EIO;
     if (!may_be_held(&look))
         return 0;
+    assert(look.holds != NULL);
     qsort(look.holds, look.count, sizeof *look.holds, compare);
     if (on_entry(&top, &look) && scan_walk(directory, on_entry, &look, err) < 0)
         return -EIO;
