@@ -6,6 +6,7 @@
 
 /* Why the units of a failed trial cannot return yet; NULL: it has not failed, or they can. Borrowed. */
 const char *returns_obstacle(const struct scheduler *scheduler, const struct registry_move *move);
+
 /* The controller (turn.c). */
 void returns_init(struct scheduler *scheduler);
 void returns_review(struct scheduler *scheduler, struct effects *out);
