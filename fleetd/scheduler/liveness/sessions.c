@@ -47,6 +47,11 @@ static bool take_report(struct scheduler *scheduler, struct host *host, const st
     return true;
 }
 
+static void note_message(struct host *host, uint64_t now_ms)
+{
+    host->heard_ms = host->message_ms = now_ms;
+}
+
 void scheduler_session_open(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                             Fleet__UnitReport *const *reports, size_t report_count, bool was_booted,
                             bool shuts_down, uint64_t now_ms, struct effects *out)
@@ -78,7 +83,7 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     host->called = true;
     host->missed_pings = 0;
     host->is_unresponsive = false;
-    host->heard_ms = host->message_ms = now_ms;
+    note_message(host, now_ms);
     scheduler_mark_held(scheduler, host);
     jobs = scheduler_running_jobs(scheduler, host, &job_count);
     host_forget_reports(host);
@@ -208,7 +213,7 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
     if (host == NULL)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
-    host->heard_ms = host->message_ms = now_ms;
+    note_message(host, now_ms);
     host_attend(host);
     for (size_t i = 0; i < report_count; i++) {
         const struct scheduler_report *before = host_report(host, reports[i]->name);
@@ -259,7 +264,7 @@ void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id
     if (host == NULL)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
-    host->heard_ms = host->message_ms = now_ms;
+    note_message(host, now_ms);
     host->missed_pings = 0;
     scheduler_watch_silence(scheduler, host);
 }
@@ -272,7 +277,7 @@ void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine
     if (host == NULL)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
-    host->heard_ms = host->message_ms = now_ms;
+    note_message(host, now_ms);
     if (begins != (host->shutdown != SHUTDOWN_NONE))
         effects_add_log(
             out, NEWS_SHUTDOWN, LOG_NOTICE, host->id, NULL, "",
@@ -293,7 +298,7 @@ void scheduler_session_stopping(struct scheduler *scheduler, const char *machine
     if (host == NULL)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
-    host->heard_ms = host->message_ms = now_ms;
+    note_message(host, now_ms);
     scheduler_shutdown_set_stopping(scheduler, host);
     scheduler_end_turn(scheduler, now_ms, out);
 }
