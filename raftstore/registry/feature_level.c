@@ -76,7 +76,8 @@ static unsigned level_of_change(const Fleet__MachineChange *change)
 static unsigned level_of_move(const Fleet__ChangeMove *move)
 {
     if (move->kind == MOVE_SWITCHOVER || move->kind == MOVE_REVERT || move->n_trial > 0 || move->ends_trial ||
-        move->digest != 0 || move->undoes != 0 || move->is_newer || move->remark[0] != '\0')
+        move->digest != 0 || move->undoes != 0 || move->is_newer || move->remark[0] != '\0' ||
+        move->outage_tag != 0)
         return FEATURE_LEVEL_RETURNS;
     if (move->kind != MOVE_PLAIN || move_phase_is_of_mirror(move->phase))
         return FEATURE_LEVEL_MIRRORS;

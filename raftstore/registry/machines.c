@@ -332,6 +332,7 @@ static void change_machine(struct registry *registry, const Fleet__MachineChange
         return;
     machine->lost = lost;
     machine->lost_wall_ms = lost ? registry->wall_ms : 0;
+    registry_mirrors_forget_outage(registry, machine->id);
 }
 
 static void note_changes(struct registry *registry, const struct registry_machine *before,

@@ -417,6 +417,8 @@ void registry_mirror_supersede(struct registry *registry, struct registry_move *
 void registry_mirrors_end(struct registry *registry, const struct registry_home *home, enum move_phase phase);
 /* Outdates the copies of the data that the job may have migrated. Their 'reason' names it. */
 void registry_mirrors_note_success(struct registry *registry, const struct registry_unit *job);
+/* The machine is lost, or has returned. */
+void registry_mirrors_forget_outage(struct registry *registry, const char *home_id);
 int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMove *command);
 
 section_writer registry_write_moves;

@@ -7,6 +7,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/migrations.h"
+#include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/mirrors/writers.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/trial.h"
@@ -230,6 +231,12 @@ static void judge_loss(struct inquiry *q)
     const struct mirror_copy *copy = &q->run->copy;
     const char *directory = mirror_lacking_directory(q->mirror, &q->group);
     const enum migration_risk risk = migrations_judge(q->scheduler, q->mirror, q->run, silence_ms(q));
+    const bool was_complete = q->mirror->outage_tag != 0 &&
+                              q->mirror->outage_tag ==
+                                  mirror_tag_of_outage(q->scheduler->registry, q->mirror, copy->tag),
+               lacks_data = !was_complete && directory != NULL &&
+                            (q->run->lacking_ms <= silence_ms(q) || q->run->lacking_ms <= q->run->since_ms),
+               lacks_migration = !was_complete && risk == MIGRATION_LOST;
     _cleanup_(freep) char *limit = duration_format(q->rules.max_loss_ms),
                           *loss = move_describe_loss(q->result.loss_ms), *time = wall_format(copy->wall_ms),
                           *lacking = directory != NULL ? state_describe_data(directory) : NULL;
@@ -245,10 +252,11 @@ static void judge_loss(struct inquiry *q)
         WARN(q, "the copy is from before the latest update, job or restore: repeat any migration");
     if (q->asker == BY_USER)
         return;
+    q->result.is_complete =
+        copy->has_moment && !lacks_data && !lacks_migration && !migrations_await_report(q->run);
     if (copy->is_damaged)
         OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", q->result.warning.text);
-    else if (lacking != NULL &&
-             (q->run->lacking_ms <= silence_ms(q) || q->run->lacking_ms <= q->run->since_ms))
+    else if (lacks_data)
         OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "the copy on %s lacks %s", q->mirror_name, lacking);
     else if (!copy->has_moment)
         OBJECT(q, FAILOVER_OBSTACLE_MIRROR,
@@ -257,7 +265,7 @@ static void judge_loss(struct inquiry *q)
     else if (q->result.loss_ms > q->rules.max_loss_ms)
         OBJECT(q, FAILOVER_OBSTACLE_LOSS, "on its mirror, %s, %s, which exceeds FailoverMaxLossSec=%s",
                q->mirror_name, loss, limit);
-    else if (risk == MIGRATION_LOST)
+    else if (lacks_migration)
         OBJECT(q, FAILOVER_OBSTACLE_MIGRATION,
                "the copy on %s is from before the latest update, job or restore, so it may lack a migration",
                q->mirror_name);

@@ -34,6 +34,7 @@ struct failover {
     const char *writer; /* Of FAILOVER_OBSTACLE_WRITER. Borrowed. */
     struct err warning; /* What else a person must know of the copy; or "". */
     uint64_t loss_ms;   /* The copy lacks the writes of at most this time; or MOVE_LOSS_UNKNOWN. */
+    bool is_complete;   /* It surely lacks no directory or migration from before the outage. */
     uint64_t due_ms;    /* When the verdict changes by time alone; UINT64_MAX: never. */
 };
 

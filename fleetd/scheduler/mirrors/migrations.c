@@ -12,7 +12,8 @@
 struct migration {
     uint64_t begin_ms, end_ms;
     enum first_start start;
-    bool is_inherited; /* A copy with the run's 'first_tag' has it. */
+    bool is_inherited;  /* A copy with the run's 'first_tag' has it. */
+    bool is_unreported; /* It is inherited, and may have ended before the election. */
 };
 
 /* The leader computes at most a thousand tags a second. */
@@ -33,15 +34,19 @@ static bool has_ended_before(const struct migration *migration, const struct mir
 }
 
 static void note_start(const struct scheduler *scheduler, struct mirror_run *run, const char *key,
-                       enum first_start start)
+                       const struct start *found)
 {
     struct migration *migration = name_map_get(&run->migrations, key);
+    const enum first_start start = found->state;
 
     if (migration == NULL) {
         migration = NAME_MAP_ENSURE(&run->migrations, key, struct migration);
-        migration->is_inherited = run->first_tag == 0;
+        migration->is_inherited = migration->is_unreported = run->first_tag == 0;
         migration->start = migration->is_inherited ? start : START_DUE;
     }
+    if (migration->is_unreported && found->was_seen_to_end)
+        run->open_tag = 0;
+    migration->is_unreported = migration->is_unreported && found->is_unreported;
     /* A new leader may take a start for over before the machine has connected. */
     if ((migration->start == START_OVER && !migration->is_inherited) ||
         (start == migration->start && start != START_RUNNING))
@@ -62,6 +67,7 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     struct name_map starts = {0};
     const uint64_t before = run->tag;
     uint64_t needed;
+    bool is_present;
 
     if (!run->awaits_start && run->tag_version == registry_version(registry))
         return;
@@ -78,22 +84,23 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
 
     directories =
         xasprintf("%zu of %zu directories", mirror->group.required_count, mirror->group.directories.count);
-    *NAME_MAP_ENSURE(&starts, directories, enum first_start) = START_OVER;
-    NAME_MAP_FOREACH (const enum first_start, start, &starts)
-        note_start(scheduler, run, name_map_name(start), *start);
+    NAME_MAP_ENSURE(&starts, directories, struct start)->state = START_OVER;
+    NAME_MAP_FOREACH (const struct start, start, &starts)
+        note_start(scheduler, run, name_map_name(start), start);
     run->first_tag = run->first_tag ?: needed;
-    if (!run->was_described && run->first_tag == needed && run->tag != 0)
+    is_present = run->tag != 0 && run->copy.tag == run->tag;
+    if (is_present || (!run->was_described && run->first_tag == needed && run->tag != 0))
         run->open_tag = run->tag;
-    if (run->tag != 0 && run->copy.tag == run->tag)
-        run->first_tag = run->tag;
     NAME_MAP_FOREACH (struct migration, migration, &run->migrations)
         if (name_map_get(&starts, name_map_name(migration)) == NULL &&
-            has_ended_before(migration, &run->copy))
+            (has_ended_before(migration, &run->copy) || (migration->is_inherited && is_present)))
             name_map_remove(&run->migrations, migration);
-        else if (name_map_get(&starts, name_map_name(migration)) == NULL)
-            migration->start = START_DUE; /* It may return. */
-        else if (run->tag != 0 && run->copy.tag == run->tag)
-            *migration = (struct migration){.start = migration->start};
+        else if (name_map_get(&starts, name_map_name(migration)) == NULL) /* It may return. */
+            *migration = (struct migration){migration->begin_ms, migration->end_ms, START_DUE,
+                                            .is_inherited = migration->is_inherited};
+        else if (is_present)
+            *migration =
+                (struct migration){.start = migration->start, .is_unreported = migration->is_unreported};
     name_map_done(&starts, NULL);
 
     run->lacking_ms =
@@ -113,6 +120,14 @@ void migrations_note_job(struct scheduler *scheduler, const struct registry_unit
             (run->home_session != 0 || run->was_written || job->runs.launch <= run->written_version))
             NAME_MAP_ENSURE(&run->migrations, JOBS_KEY, struct migration)->end_ms = scheduler->now_ms;
     }
+}
+
+bool migrations_await_report(const struct mirror_run *run)
+{
+    NAME_MAP_FOREACH (const struct migration, migration, &run->migrations)
+        if (migration->is_unreported)
+            return true;
+    return false;
 }
 
 enum migration_risk migrations_judge(const struct scheduler *scheduler, const struct registry_move *mirror,

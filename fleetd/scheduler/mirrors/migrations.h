@@ -11,6 +11,8 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
                         struct mirror_run *run);
 /* The job's success is about to be proposed. */
 void migrations_note_job(struct scheduler *scheduler, const struct registry_unit *job);
+/* Whether a machine may still report that a start has ended before this leader's election. */
+bool migrations_await_report(const struct mirror_run *run);
 
 enum migration_risk {
     MIGRATION_NONE,

@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/mirrors/migrations.h"
 #include "fleetd/scheduler/mirrors/rounds.h"
 #include "fleetd/scheduler/mirrors/switchover.h"
+#include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/mirrors/writers.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -91,6 +92,20 @@ static const struct registry_move *find_earlier(const struct step *s, const stru
     return newest;
 }
 
+/* The next leader could not tell whether a release has come before or after the home's loss. */
+static void record_outage(const struct step *s)
+{
+    const struct registry *registry = s->scheduler->registry;
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+
+    body.id = s->mirror->id;
+    body.phase = MOVE_MIRRORING;
+    body.outage_tag = mirror_tag_of_outage(registry, s->mirror, s->run->copy.tag);
+    if (body.outage_tag != 0 && body.outage_tag != s->mirror->outage_tag &&
+        registry_level(registry) >= FEATURE_LEVEL_RETURNS)
+        mirror_propose(s->scheduler, body, s->out);
+}
+
 static void review_failover(const struct step *s, const struct registry_unit *owner)
 {
     const struct registry_move *earlier = find_earlier(s, owner);
@@ -104,6 +119,8 @@ static void review_failover(const struct step *s, const struct registry_unit *ow
                                "only this machine has a complete copy", s->out);
     else if (failover.verdict == FAILOVER_POSSIBLE)
         propose_move(s, owner->name, MOVE_FAILOVER);
+    else if (failover.is_complete && failover.obstacle != FAILOVER_OBSTACLE_UNWANTED)
+        record_outage(s);
     if (strcmp(s->run->verdict.text, failover.why.text) != 0) /* It is a part of the units' status. */
         for (size_t i = 0; i < s->mirror->group.units.count; i++)
             scheduler_mark(s->scheduler, s->mirror->group.units.items[i]);

@@ -77,11 +77,25 @@ static const struct registry_unit *replica_of(const struct registry *registry,
 
 /* A restore changes registry_lost_since(), so no earlier copy is trusted. The mirror's reason names the last
  * job. */
+static uint64_t sum_of_restore_and_job(const struct registry *registry, const struct registry_move *mirror)
+{
+    return registry_lost_since(registry) + hash_of(mirror->reason);
+}
+
+uint64_t mirror_tag_of_outage(const struct registry *registry, const struct registry_move *mirror,
+                              uint64_t copy_tag)
+{
+    const struct registry_machine *home = registry_machine(registry, mirror->from);
+
+    return home != NULL && home->lost && copy_tag != 0
+               ? tag_of(sum_of_restore_and_job(registry, mirror) + copy_tag)
+               : 0;
+}
+
 uint64_t mirror_tag_needed(const struct registry *registry, const struct registry_move *mirror)
 {
     _cleanup_(name_set_done) struct name_set owners = {0}, facts = {0};
-    uint64_t sum = registry_lost_since(registry) + hash_of(mirror->reason) +
-                   ((uint64_t)mirror->group.required_count << 32);
+    uint64_t sum = sum_of_restore_and_job(registry, mirror) + ((uint64_t)mirror->group.required_count << 32);
 
     find_owners(registry, mirror, &owners);
     NAME_SET_FOREACH (owner, &owners)
@@ -128,13 +142,13 @@ static bool is_unwatched(const struct scheduler *scheduler, const struct registr
 
 /* The first instance with a revision migrates the data, if any does. It may start after a pause of the
  * rollout, or when its machine tries again after an error. 'rollout' may be NULL. */
-static enum first_start find_first_start(const struct scheduler *scheduler,
-                                         const struct registry_move *mirror,
-                                         const struct registry_unit *owner, const struct registry_unit *only,
-                                         const struct registry_revision *rollout)
+static struct start find_first_start(const struct scheduler *scheduler, const struct registry_move *mirror,
+                                     const struct registry_unit *owner, const struct registry_unit *only,
+                                     const struct registry_revision *rollout)
 {
     const bool rolls = rollout != NULL && rollout->state == ROLLOUT_RUNNING;
     const struct registry_unit *unit;
+    struct start start = {.state = START_OVER};
     bool is_due = false, has_begun = false;
 
     for (size_t i = 0; (unit = registry_rollout_instance(scheduler->registry, owner, i)) != NULL; i++) {
@@ -146,14 +160,20 @@ static enum first_start find_first_start(const struct scheduler *scheduler,
             continue;
         if (copy_is_current(report, unit, unit->generation) && copy_phase(report) != PHASE_STARTING &&
             copy_result(report) != JOB_RESULT_ERROR)
-            return START_OVER;
+            return (struct start){START_OVER, .was_seen_to_end = true};
         if (rolls || (rollout != NULL && unit->target[0] != '\0') ||
             scheduler_is_being_changed(scheduler, unit) || is_unwatched(scheduler, owner, unit)) {
+            const struct host *host = host_find(scheduler->hosts, unit->target);
+
             is_due = true;
+            if (host != NULL && !host->called && !streq(host->id, mirror->from))
+                start.is_unreported = true;
             has_begun = has_begun || may_have_begun(scheduler, unit, mirror->from);
         }
     }
-    return !is_due ? START_OVER : !has_begun ? START_DUE : rolls ? START_RUNNING : START_STALLED;
+    if (is_due)
+        start.state = !has_begun ? START_DUE : rolls ? START_RUNNING : START_STALLED;
+    return start;
 }
 
 struct open_starts {
@@ -168,24 +188,24 @@ static enum first_start add_start(const struct scheduler *scheduler, const struc
 {
     const struct registry_unit *owner = registry_history_owner(scheduler->registry, named),
                                *only = named != owner ? named : NULL, *unit;
-    const enum first_start start = find_first_start(scheduler, mirror, owner, only, rollout);
+    const struct start start = find_first_start(scheduler, mirror, owner, only, rollout);
 
-    starts->sum += start * hash_of(named->name);
-    starts->is_running = starts->is_running || start == START_RUNNING;
+    starts->sum += start.state * hash_of(named->name);
+    starts->is_running = starts->is_running || start.state == START_RUNNING;
     for (size_t i = 0;
          starts->all != NULL && (unit = registry_rollout_instance(scheduler->registry, owner, i)) != NULL;
          i++) {
         _cleanup_(freep) char *key = NULL;
-        enum first_start *entry;
+        struct start *entry;
 
         if ((only != NULL && unit != only) || unit->requirements->job.run_once)
             continue;
         key = xasprintf("%s %s", named->name, unit->content->hash);
-        entry = NAME_MAP_ENSURE(starts->all, key, enum first_start); /* A new one is START_OVER. */
+        entry = NAME_MAP_ENSURE(starts->all, key, struct start); /* A new one is START_OVER. */
         if (rollout == NULL || unit->content == rollout->content)
             *entry = start;
     }
-    return start;
+    return start.state;
 }
 
 /* The start of a replaced or failed rollout goes on until its instances get a later revision. The newest

@@ -17,10 +17,20 @@ enum first_start {
     START_STALLED, /* It has begun, and no rollout is running. */
 };
 
+struct start {
+    enum first_start state;
+    bool is_unreported;   /* Its machine is not the home, and has not called this leader. */
+    bool was_seen_to_end; /* START_OVER is a machine's report. */
+};
+
 /* The tag of a round that begins now. It is another one while a first start is not over, and 0 during
- * START_RUNNING. 'starts' may be NULL; it gets an enum first_start for each revision, by "UNIT HASH". */
+ * START_RUNNING. 'starts' may be NULL; it gets a struct start for each revision, by "UNIT HASH". */
 uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror,
                         struct name_map *starts);
+/* Stands for a copy with this tag, until a job succeeds or the cluster is restored. 0: the home is not lost,
+ * or the copy has no tag. */
+uint64_t mirror_tag_of_outage(const struct registry *registry, const struct registry_move *mirror,
+                              uint64_t copy_tag);
 /* Whether the unit is among those for which the tag stands. */
 bool mirror_tag_concerns(const struct registry *registry, const struct registry_move *mirror,
                          const char *unit);

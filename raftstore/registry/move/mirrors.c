@@ -166,6 +166,11 @@ int registry_apply_change_mirror(struct registry *registry, const Fleet__ChangeM
 
     if (command->id == 0 && command->phase == MOVE_MIRRORING)
         return choose(registry, command);
+    if (mirror != NULL && mirror->phase == MOVE_MIRRORING && command->outage_tag != 0) {
+        registry->version++;
+        mirror->outage_tag = command->outage_tag;
+        return 0;
+    }
     if (mirror == NULL || !move_is_mirror(mirror) ||
         (mirror->phase == MOVE_OBSOLETE ? command->phase != MOVE_FORGOTTEN : !ends))
         return registry_refuse(registry, -ESTALE, "%s", "the mirror has changed in the meantime");
@@ -274,4 +279,13 @@ void registry_mirrors_note_success(struct registry *registry, const struct regis
             free(mirror->reason);
             mirror->reason = xasprintf(MIRROR_LAST_JOB_FORMAT, job->name, registry->version);
         }
+}
+
+void registry_mirrors_forget_outage(struct registry *registry, const char *home_id)
+{
+    struct registry_move *mirror;
+
+    DL_FOREACH (registry->mirrors, mirror)
+        if (streq(mirror->from, home_id))
+            mirror->outage_tag = 0;
 }

@@ -209,6 +209,7 @@ static void write_list(struct registry_move *move, struct snapshot_writer *write
         message.undoes = move->undoes;
         message.remark = move->remark;
         message.is_newer = move->is_newer;
+        message.outage_tag = move->outage_tag;
         snapshot_write(writer, &message.base);
     }
 }
@@ -250,6 +251,7 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     move->undoes = message->undoes;
     move->remark = message->remark[0] != '\0' ? xstrdup(message->remark) : NULL;
     move->is_newer = message->is_newer;
+    move->outage_tag = message->outage_tag;
     registry_move_add(registry, move);
     return 0;
 }

@@ -88,6 +88,9 @@ struct registry_move {
     uint64_t undoes; /* Of a return: the move whose trial has failed; otherwise 0. */
     char *remark;    /* For its event: the cause of a return, or the warning of a failover; NULL: none. */
     bool is_newer;   /* Of a KEPT mirror: the home's data has gone back behind its copy. */
+    /* Of a mirror whose home is lost: its copy lacks no migration from before that loss
+     * (fleetd/scheduler/mirrors/tag.h); 0: no leader has found that. */
+    uint64_t outage_tag;
     struct registry_move *prev, *next;
 };
 

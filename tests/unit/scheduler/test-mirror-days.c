@@ -56,12 +56,17 @@ static void site_begins_update(void)
     begins(w, "c", SITE);
 }
 
-static void begin_with_paused_start(void)
+static void site_pauses_its_start(void)
 {
-    begin_with_site(AUTOMATIC);
     site_begins_update();
     user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
     pass(120000);
+}
+
+static void begin_with_paused_start(void)
+{
+    begin_with_site(AUTOMATIC);
+    site_pauses_its_start();
 }
 
 static void paused_rollout(bool is_leader)
@@ -123,6 +128,45 @@ static void test_a_start_that_has_ended_before_the_election_blocks(void **state)
     user_applies(w, SITE, ON_C "[Service]\nNice=2\n");
     pass(2 * LOST_MS);
     assert_waits("may lack a migration");
+}
+
+static void learns_the_copy_before_the_start(bool has_ended, uint64_t before_ms)
+{
+    begin_with_site(DELAYED);
+    site_pauses_its_start();
+    if (has_ended)
+        reports(w, "c", SITE, "active");
+    loses_power(w, "a");
+    gets_new_leader("b");
+    accepts_probes(w, "c", true);
+    pass(before_ms);
+    opens_session(w, "c");
+    pass(1000);
+    reports(w, "c", SITE, "active");
+    pass(60000);
+}
+
+static void test_the_first_report_shows_whether_a_start_has_ended(void **state)
+{
+    for (uint64_t before_ms = 2000; before_ms < 60000; before_ms += LOST_MS) {
+        learns_the_copy_before_the_start(true, before_ms);
+        assert_waits("may lack a migration");
+        world_done(w);
+    }
+    learns_the_copy_before_the_start(false, 2000);
+    assert_fails_over_with_a_warning();
+}
+
+static void test_a_stop_does_not_count_as_the_end_of_a_start(void **state)
+{
+    begin_with_paused_start();
+    loses_power(w, "a");
+    gets_new_leader("b");
+    pass(2000);
+    user_stops(w, SITE);
+    pass(1000);
+    opens_session(w, "c");
+    assert_fails_over_with_a_warning();
 }
 
 /* The new leader cannot ask the home, so only the copy's tag shows that the start is over. */
@@ -191,6 +235,41 @@ static void release_in_the_outage(bool is_leader)
 static void test_a_release_during_the_outage_only_warns(void **state)
 {
     in_both_roles(release_in_the_outage);
+}
+
+static void releases_under_two_leaders(bool is_leader)
+{
+    begin_with_site(DELAYED);
+    home_dies(is_leader);
+    pass(2000);
+    user_applies(w, SITE, ON_C UPDATE);
+    pass(2 * TTL_MS);
+    user_applies(w, DB, DELAYED "[Service]\nStateDirectory=more\n");
+    gets_new_leader("bc");
+    is_confirmed_lost(w, "a");
+    pass(60000 + LOST_MS);
+    assert_int_equal(home(), 'b');
+    assert_piece(last_move()->remark, "lacks /var/lib/more");
+}
+
+static void test_a_release_during_the_outage_outlasts_its_leader(void **state)
+{
+    in_both_roles(releases_under_two_leaders);
+}
+
+static void test_an_earlier_outage_excuses_no_migration(void **state)
+{
+    begin_with_site(DELAYED);
+    falls_silent(w, "a");
+    pass(2 * TTL_MS);
+    assert_int_not_equal(mirror()->outage_tag, 0);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    opens_session(w, "a");
+    user_applies(w, SITE, ON_C UPDATE);
+    pass(3000);
+    home_dies(true);
+    pass(60000 + LOST_MS);
+    assert_waits("may lack a migration");
 }
 
 /* The failure detector does not count the leader's standstill as silence. */
@@ -729,10 +808,14 @@ int main(void)
         TEST(test_a_paused_rollout_may_end_before_a_new_leader_knows_the_copy),
         TEST(test_a_release_replaces_a_watched_revision_on_the_lost_home),
         TEST(test_a_start_that_has_ended_before_the_election_blocks),
+        TEST(test_the_first_report_shows_whether_a_start_has_ended),
+        TEST(test_a_stop_does_not_count_as_the_end_of_a_start),
         TEST(test_a_long_first_start_is_a_problem_and_blocks_as_forecast),
         TEST(test_a_loss_beyond_the_limit_is_a_problem),
         TEST(test_instances_without_a_lease_are_a_problem_and_block),
         TEST(test_a_release_during_the_outage_only_warns),
+        TEST(test_a_release_during_the_outage_outlasts_its_leader),
+        TEST(test_an_earlier_outage_excuses_no_migration),
         TEST(test_a_slow_leader_does_not_date_a_release_before_the_outage),
         TEST(test_a_revision_that_has_not_started_blocks_nothing),
         TEST(test_the_late_start_of_a_replaced_unit_blocks),
