@@ -194,6 +194,7 @@ struct unit_job {
     enum agent_job type;
     uint32_t id;
     uint64_t generation;                           /* The generation for which a start was requested. */
+    uint64_t accepted_generation;                  /* That of the job; a later request may be on its way. */
     uint64_t asked_us;                             /* When that start was requested (CLOCK_MONOTONIC). */
     uint64_t stopped_generation;                   /* Its stop is done: leave alone what was started since. */
     uint64_t ending_generation;                    /* The generation for which a stop was requested. */

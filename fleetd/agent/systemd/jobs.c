@@ -38,7 +38,7 @@ static void note_refusal(struct agent *agent, struct local_unit *unit, const sd_
 static void note_asked(struct agent *agent, struct local_unit *unit)
 {
     unit->link.untried = unit->link.untried && unit->job.generation != unit->generation;
-    unit->record.asked = unit->job.generation;
+    unit->record.asked = unit->job.accepted_generation = unit->job.generation;
     unit->record.launched = true;
     unit->record.restart = unit->record.halfway = false;
     unit->record.served = (struct agent_served){0};

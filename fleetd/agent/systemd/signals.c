@@ -82,7 +82,7 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     _cleanup_(freep) char *error = NULL;
 
     /* The job of a loaded unit is that of its timer, for example. It carries out no generation. */
-    if (!unit->record.launched && unit->record.generation > unit->job.generation)
+    if (!unit->record.launched && unit->record.generation > unit->job.accepted_generation)
         return;
     if (!streq(result, "done")) {
         const char *keeper = streq(result, "dependency") ? agent_lease_keeper_error(agent, unit) : NULL;
@@ -99,7 +99,7 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     }
     if (!unit->job.signalled) /* The unit was active already, so no signal had its states. */
         unit->state.known = false;
-    agent_unit_set_result(agent, unit, unit->job.generation, result);
+    agent_unit_set_result(agent, unit, unit->job.accepted_generation, result);
 }
 
 static void set_queued(struct agent *agent, struct local_unit *unit, bool is_queued)

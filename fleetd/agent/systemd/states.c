@@ -52,7 +52,7 @@ static void set_states(struct agent *agent, struct local_unit *unit, const struc
                      : streq(row->job_type, "verify-active") ? AGENT_JOB_NONE
                                                              : AGENT_JOB_START;
     if (unit->job.type == AGENT_JOB_START)
-        unit->job.generation = unit->record.asked;
+        unit->job.generation = unit->job.accepted_generation = unit->record.asked;
     if (unit->record.hash[0] == '\0') /* There is no record: assume what its state suggests. */
         unit->record.launched =
             unit->job.type == AGENT_JOB_START || unit->state.active == ACTIVE_STATE_ACTIVE;

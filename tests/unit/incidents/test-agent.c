@@ -2,6 +2,7 @@
 /* Incidents in which a host's fleetd is killed, or its disk is full, while a unit changes. */
 #include <config.h>
 
+#include "fleetd/scheduler/scheduler.h"
 #include "tests/sim/sim-systemd.h"
 #include "tests/unit/support/incident.h"
 
@@ -49,6 +50,33 @@ static void a_restart_survives_new_options(unsigned variant)
     apply_at_once(X, SERVICE(1) ON_3 "Labels=a=b\n");
     sim_fleetd_start(HOST(3));
     assert_runs_after(1);
+}
+
+/* The first start job ends while the request for a restart is on its way to systemd. */
+static void the_end_of_an_earlier_job_completes_no_restart(unsigned variant)
+{
+    const struct sim_unit *unit;
+    uint64_t generation;
+    uint32_t job;
+
+    apply(X, SERVICE(1) "Type=oneshot\nEnvironment=" SIM_WORK "600000\n" ON_3);
+    pass(10000);
+    unit = sim_systemd_unit(HOST(3), X);
+    generation = unit->generation;
+    job = unit->job_id;
+    HOST(3)->systemd->busy_until_ms = sim.now_ms + 1000;
+    restart(X, true);
+    for (unsigned ms = 0; ms < 5000 && unit->generation == generation; ms++) {
+        if (HOST(3)->systemd->busy_until_ms < sim.now_ms + 5)
+            HOST(3)->systemd->busy_until_ms = sim.now_ms + 5;
+        pass(1);
+    }
+    assert_true(unit->generation > generation && unit->job_id == job);
+    sim_signal_job(HOST(3)->systemd, X, job, "done");
+    pass(REST_MS);
+    assert_true(unit->job_id != job && unit->job != SIM_JOB_NONE);
+    assert_true(scheduler_report(sim_leader()->scheduler, HOST(3)->machine_id, X)->generation <
+                unit->generation);
 }
 
 static void an_interrupted_stop_is_not_an_operators(unsigned variant)
@@ -135,6 +163,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         INCIDENT(a_new_fleetd_waits_for_systemd_before_it_reports, 4),
         INCIDENT(a_restart_survives_new_options, 2),
+        INCIDENT(the_end_of_an_earlier_job_completes_no_restart, 2),
         INCIDENT(an_interrupted_stop_is_not_an_operators, ACTIONS / 4),
         INCIDENT(an_enabled_unit_restarts_once, 2),
         INCIDENT(a_prepared_unit_with_a_lease_restarts_once, ACTIONS),
