@@ -212,16 +212,21 @@ static bool has_other_mirror(const struct registry_move *mirror, const char *uni
     return false;
 }
 
-/* Whether a unit asks for a mirror of data that only this one has: after a rename, or a split of the group.
+/* Whether the unit asks for a mirror of data that only this one has: after a rename, or a split of the group.
  */
+static bool is_heir(const struct registry_move *mirror, const struct registry_unit *unit)
+{
+    return swarm_writes(unit->name, mirror) && registry_binding(sim_truth(), unit) != NULL &&
+           streq(registry_binding(sim_truth(), unit)->machine_id, mirror->from) &&
+           !has_other_mirror(mirror, unit->name);
+}
+
 static bool has_heir(const struct registry_move *mirror)
 {
     const struct registry_unit *unit;
 
     REGISTRY_FOREACH (unit, sim_truth(), INDEX_MIRRORED, "")
-        if (swarm_writes(unit->name, mirror) && registry_binding(sim_truth(), unit) != NULL &&
-            streq(registry_binding(sim_truth(), unit)->machine_id, mirror->from) &&
-            !has_other_mirror(mirror, unit->name))
+        if (is_heir(mirror, unit))
             return true;
     return false;
 }
@@ -242,12 +247,17 @@ static bool was_unwanted(const struct registry_move *mirror)
     return !has_heir(mirror);
 }
 
-/* A move has taken only a part of the mirror's group. */
+/* A move has taken only a part of the mirror's data. */
 static bool is_left_behind(const struct registry_move *mirror)
 {
+    const struct registry_unit *unit;
+
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
         if (move->phase == MOVE_INSTALLING && mirror_has_data(mirror, move->from, &move->group.directories))
-            return has_heir(mirror);
+            REGISTRY_FOREACH (unit, sim_truth(), INDEX_MIRRORED, "")
+                if (is_heir(mirror, unit) &&
+                    !strlist_has_all(&move->group.directories, &unit->requirements->state.directories))
+                    return true;
     return false;
 }
 
