@@ -77,7 +77,7 @@ VARIABLE = [
 ]
 # Which details a progress line catches depends on timing, and so does the part of a journal that is shown after a failure.
 PROGRESS = re.compile(r"(?P<step>\S+\.\w+: \d+ of \d+ [^;]*)(;.*)?")
-SLOW_JOB = re.compile(r"\S+: in progress on .*")
+SLOW_JOB = re.compile(r"\S+: in progress on .*|\S+ waits: the run has ended; recording its result")
 JOURNAL = re.compile(r"\w{3} [ \d]\d \d\d:\d\d:\d\d node\d .*")
 
 
