@@ -40,6 +40,8 @@
 /* The messages in flight must fit into the sockets in both directions, or both sides wait for each other. */
 #define ASKED_MAX    64u
 #define BARRIERS_MAX 4u
+/* After this time, libraft repeats a snapshot that a follower has lost in a restart. */
+#define SNAPSHOT_RETRY_MS 30000u
 
 /* ---- messages between the test and a server ---- */
 
@@ -512,7 +514,7 @@ static void look_at_all(struct cluster *c, bool hashes)
  * begins to send its snapshot anew. */
 static void assert_equal_everywhere(struct cluster *c, unsigned units)
 {
-    uint64_t until = now_ms() + DEADLINE_MS;
+    uint64_t until = now_ms() + SNAPSHOT_RETRY_MS + DEADLINE_MS;
 
     do {
         listen_to_servers(c, 10);
