@@ -509,17 +509,22 @@ static void look_at_all(struct cluster *c, bool hashes)
     }
 }
 
-/* All servers have the same registry, and no command is missing or applied twice. The hashes are computed
- * last: with a large registry, that stops a server for longer than an election timeout, and each new leader
- * begins to send its snapshot anew. */
-static void assert_equal_everywhere(struct cluster *c, unsigned units)
+static void wait_for_catch_up(struct cluster *c, unsigned units, unsigned limit_ms)
 {
-    uint64_t until = now_ms() + SNAPSHOT_RETRY_MS + DEADLINE_MS;
+    uint64_t until = now_ms() + limit_ms;
 
     do {
         listen_to_servers(c, 10);
         look_at_all(c, false);
     } while (!all_look_alike(c, units) && now_ms() < until);
+}
+
+/* All servers have the same registry, and no command is missing or applied twice. The hashes are computed
+ * last: with a large registry, that stops a server for longer than an election timeout, and each new leader
+ * begins to send its snapshot anew. */
+static void assert_equal_everywhere(struct cluster *c, unsigned units)
+{
+    wait_for_catch_up(c, units, DEADLINE_MS);
     look_at_all(c, true);
     if (!all_look_alike(c, units)) {
         for (unsigned i = 0; i < c->count; i++)
@@ -848,6 +853,7 @@ static void test_full_disk_of_three(void **state)
     insist(c, next, 512 * 1024);
     free_disk(small);
     server_start(c, small, true);
+    wait_for_catch_up(c, next, SNAPSHOT_RETRY_MS);
     assert_equal_everywhere(c, next);
 }
 
