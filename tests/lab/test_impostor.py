@@ -29,11 +29,16 @@ def impersonate(rogue: Host, ip: str, machine_id: str | None = None, tls: str = 
     rogue.systemctl("stop", "fleet-stand-in", check=False)  # It has the port then.
     rogue.write("/root/impostor.py", PROGRAM.read_text())
     rogue.run(["sh", "-c", f"cat {tls}/host.crt {tls}/authority.crt >/root/chain.crt"])
-    rogue.run(["sh", "-c", f"ip address add {ip}/24 dev $(ip -o route get {ip} | sed 's/.* dev \\([^ ]*\\).*/\\1/')"])
     rogue.popen(["sh", "-c", f"exec python3 /root/impostor.py {ip} {PORT} /root/chain.crt {tls}/host.key "
                              f"{machine_id or rogue.machine_id} >/root/heard"])
     wait_until(lambda: rogue.run(["cat", "/root/heard"], check=False).stdout, 10, "the impostor to listen",
                accept=lambda text: "listens" in text)
+
+
+def take_address(rogue: Host, ip: str, callers: list[Host]) -> None:
+    rogue.run(["sh", "-c", f"ip address add {ip}/24 dev $(ip -o route get {ip} | sed 's/.* dev \\([^ ]*\\).*/\\1/')"])
+    for host in callers:
+        host.run(["ip", "neighbour", "flush", "to", ip])
 
 
 @lab_test(tier="slow", hosts=7, spare=1, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
@@ -53,8 +58,7 @@ def test_impostor_at_the_leaders_address(cluster: Cluster) -> None:
         plain.block(host)
     old.power_cut()
     impersonate(rogue, old.ip)
-    for host in rest:
-        host.run(["ip", "neighbour", "flush", "to", old.ip])
+    take_address(rogue, old.ip, rest)
     cluster.hosts = others
 
     # Who keeps no data asks around for the leader, voters dial a server of theirs there, and a new host knows nobody else.
@@ -113,10 +117,9 @@ def test_old_disk_of_a_machine_that_has_joined_anew(cluster: Cluster) -> None:
     assert cluster.wait_active("web.service") == [victim]
     cluster.ctl(leader, "uncordon", *(host.name for host in [*others, rogue]))
 
+    impersonate(rogue, victim.ip, victim.machine_id, "/root/old")  # Before the cut: the leader probes no lost machine.
     victim.power_cut()
-    impersonate(rogue, victim.ip, victim.machine_id, "/root/old")
-    for host in others:
-        host.run(["ip", "neighbour", "flush", "to", victim.ip])
+    take_address(rogue, victim.ip, others)
     cluster.hosts = others
     wait_until(lambda: cluster.where_truly("web.service"), 30, "the unit of the host that is off to run elsewhere",
                accept=lambda hosts: len(hosts) == 1)

@@ -15,6 +15,7 @@ import threading
 
 HELLO_TO_SERVER_ID = 5
 LISTEN_S = 2
+IP_FREEBIND = 15  # linux/in.h
 
 
 def read(connection: ssl.SSLSocket, size: int) -> bytes:
@@ -79,7 +80,11 @@ def main() -> None:
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.load_cert_chain(certificates, key)
     context.set_alpn_protocols(["fleet-session/1", "fleet-raft/1", "fleet-identify/1", "fleet-join/1"])
-    server = socket.create_server((address, int(port)))
+    server = socket.socket()
+    server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    server.setsockopt(socket.SOL_IP, IP_FREEBIND, 1)  # The host gets the address later.
+    server.bind((address, int(port)))
+    server.listen()
     print("listens", flush=True)
     while True:
         connection, _ = server.accept()
