@@ -119,3 +119,29 @@ def test_a_killed_surge_copy_and_a_container_of_unknown_name_are_removed(cluster
 
     host.mend()
     wait_containers(host, "systemd-web", "at-8080")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=600)
+def test_a_container_starts_after_a_power_cut_has_damaged_podmans_lists(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    image = give_podman(cluster).push("db:1", Image("db"))
+    ctl(cluster, "apply", write_quadlet(host, "db.container", f"Image={image}", "Exec=httpd -f -p 8080 -h /www", "StopTimeout=1",
+                                        "Volume=a:/a", "[X-Fleet]", "UpdateWatchSec=1"))
+    inside(host, DB, "echo one >/a/row")
+    lists = "/var/lib/containers/storage/*-*/volatile-{}.json"
+    host.systemctl("restart", "fleetd.service")
+    assert len(sh(host, f"ls {lists.format('*')}").split()) == 2
+
+    for damaged in ("containers", "layers", "*"):
+        sh(host, f"shred -n0 --zero --exact {lists.format(damaged)}")
+        assert host.run(["podman", "images"], check=False).returncode != 0
+        host.power_cut()
+        host.boot()
+        wait_until(lambda: inside(host, DB, "cat /a/row"), 90, f"the container after damage to {damaged}",
+                   accept=lambda text: text.strip() == "one")
+
+    host.write("/etc/containers/storage.conf", '[storage]\n# graphroot = "/old"\n  graphroot = "/srv/a b"  # moved\n')
+    host.write("/srv/a b/vfs-containers/volatile-containers.json", '[{"id":"\0\0')
+    host.write("/srv/a b/vfs-layers/volatile-layers.json", "[]")
+    host.systemctl("restart", "fleetd.service")
+    assert sh(host, "find '/srv/a b' -type f -printf %f") == "volatile-layers.json"
