@@ -129,7 +129,7 @@ def test_a_container_starts_after_a_power_cut_has_damaged_podmans_lists(cluster:
                                         "Volume=a:/a", "[X-Fleet]", "UpdateWatchSec=1"))
     inside(host, DB, "echo one >/a/row")
     lists = "/var/lib/containers/storage/*-*/volatile-{}.json"
-    host.systemctl("restart", "fleetd.service")
+    host.systemctl("restart", "fleetd.service")  # Undamaged lists stay.
     assert len(sh(host, f"ls {lists.format('*')}").split()) == 2
 
     for damaged in ("containers", "layers", "*"):

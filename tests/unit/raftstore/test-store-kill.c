@@ -521,7 +521,7 @@ static void wait_for_catch_up(struct cluster *c, unsigned units, unsigned limit_
 
 /* All servers have the same registry, and no command is missing or applied twice. The hashes are computed
  * last: with a large registry, that stops a server for longer than an election timeout, and each new leader
- * begins to send its snapshot anew. */
+ * restarts the snapshot transfer. */
 static void assert_equal_everywhere(struct cluster *c, unsigned units)
 {
     wait_for_catch_up(c, units, DEADLINE_MS);
