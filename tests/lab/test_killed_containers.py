@@ -132,8 +132,9 @@ def test_a_container_starts_after_a_power_cut_has_damaged_podmans_lists(cluster:
     host.systemctl("restart", "fleetd.service")  # Undamaged lists stay.
     assert len(sh(host, f"ls {lists.format('*')}").split()) == 2
 
-    for damaged in ("containers", "layers", "*"):
-        sh(host, f"shred -n0 --zero --exact {lists.format(damaged)}")
+    zero = "shred -n0 --zero --exact"
+    for damage, damaged in ((zero, "containers"), ("truncate -s 50", "layers"), (zero, "*")):
+        sh(host, f"{damage} {lists.format(damaged)}")
         assert host.run(["podman", "images"], check=False).returncode != 0
         host.power_cut()
         host.boot()
@@ -141,7 +142,10 @@ def test_a_container_starts_after_a_power_cut_has_damaged_podmans_lists(cluster:
                    accept=lambda text: text.strip() == "one")
 
     host.write("/etc/containers/storage.conf", '[storage]\n# graphroot = "/old"\n  graphroot = "/srv/a b"  # moved\n')
-    host.write("/srv/a b/vfs-containers/volatile-containers.json", '[{"id":"\0\0')
-    host.write("/srv/a b/vfs-layers/volatile-layers.json", "[]")
+    texts = {"none": "[]", "one": '[{"names":["\u00e4"]}]', "indented": '[\n {"id":"a"}\n]\n',
+             "cut": '[{"names":["a"]', "start": '\0\0"a"}]', "middle": '[{"id":\0\0"a"}]', "end": '[{"id":"\0\0'}
+    for name, text in texts.items():
+        host.write(f"/srv/a b/vfs-containers/volatile-{name}.json", text)
     host.systemctl("restart", "fleetd.service")
-    assert sh(host, "find '/srv/a b' -type f -printf %f") == "volatile-layers.json"
+    kept = sh(host, "ls '/srv/a b/vfs-containers'").split()
+    assert kept == [f"volatile-{name}.json" for name in ("indented", "none", "one")], kept

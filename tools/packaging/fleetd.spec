@@ -13,7 +13,7 @@ Version: %{fleet_version}
 Release: 1
 Summary: Distributed init system for systemd
 License: Apache-2.0 AND LGPL-2.1-or-later AND LGPL-3.0-or-later AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND MIT AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND curl
-Requires: systemd >= 252
+Requires: systemd >= 252, findutils, grep, sed
 Requires(post,preun): systemd, coreutils, grep, sed
 Recommends: iproute, nftables, rsync
 Suggests: podman >= 4.9
