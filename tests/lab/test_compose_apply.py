@@ -17,11 +17,18 @@ from fleet import Cluster
 from lab import wait_until
 from publishing import prepare
 from test_container_cluster import with_addresses
+from test_moves import get
 from testing import lab_test
 
 TOPIC = "compose"
 APPLY = "fleetctl apply compose.yaml"
 GIT = "git init -q . && git remote add origin https://git.test/{}.git"
+
+
+def wait_recorded(cluster: Cluster, volume: str) -> None:
+    """A home records a volume when its unit has served with it for a second."""
+    wait_until(lambda: [name for home in get(cluster, "homes") for name in home.get("directories", [])], 30,
+               f"a home to record {volume}", accept=lambda names: any(volume in name for name in names))
 
 
 def shop(cluster: Cluster, name: str) -> Project:
@@ -134,9 +141,11 @@ def test_no_edit_loses_data_without_the_users_word(cluster: Cluster) -> None:
     project.apply("--force", starts="db")
     assert project.containers()["db"].markers != first["db"].markers
     project.run("fleetctl rollback edits-db")
+    wait_recorded(cluster, "systemd-edits-data")
     project.run(APPLY, 1, "name: systemd-edits-data")
     project.file["volumes"]["other"] = {"name": "systemd-edits-data"}
-    assert "WARNING" not in project.apply()
+    output = project.apply()
+    assert "WARNING" not in output, output
     services["pg"] = services.pop("db")
     project.apply("--prune", starts="pg")
     assert project.containers()["pg"].markers == first["db"].markers
@@ -180,6 +189,7 @@ def test_a_preview_is_apart_and_leaves_nothing(cluster: Cluster) -> None:
     project.run("fleetctl exec pr-12-site-web wget -qO- db:8080", 0, "preview")
     web["environment"]["DATABASE"] = web["environment"].pop("URL")
     del project.file["services"]["db"]
+    wait_recorded(cluster, "pr-12-site-rows")
     project.run(f"{preview} --prune")
     project.run("fleetctl destroy --purge pr-12/")
     wait_until(inventory, 30, "the preview to be gone", accept=lambda now: now == before)
@@ -254,6 +264,7 @@ def test_the_data_of_a_pruned_service_stays_guarded(cluster: Cluster) -> None:
     project.file["services"] = {"web": web, "db": db}
     project.apply("--force", starts="db")
     assert project.containers()["db"].markers == markers
+    wait_recorded(cluster, "systemd-back-data")
     project.run(f"fleetctl destroy back/ && {APPLY}", 1, gets)
     project.apply(starts="web db", before="fleetctl clean --what=state back-db &&")
 
