@@ -92,7 +92,8 @@ static void plan_removal(struct planner *p, const char *word)
             machine = other;
     if (machine == NULL) {
         p->unknown = word;
-        SAY(p, warnings, "--replace=%s removes nothing: the cluster has no such machine", word);
+        SAY(p, warnings, "--replace=%s removes nothing: %s", word,
+            p->contact != NULL ? "the cluster has no such machine" : "no host reports a cluster's members");
     } else if (is_surveyed(p, machine)) {
         SAY(p, warnings, "--replace=%s removes nothing: that host responds, and is a member", word);
     } else if (!streq(ctl_api_text(machine, "state"), "lost")) {

@@ -65,9 +65,9 @@ static char *mirror_text(const struct scheduler *scheduler, const struct registr
         return xasprintf("%s %s, and the unit will fail over to %s%s%s", which, state,
                          scheduler_hostname(scheduler, mirror->to), failover.why.text[0] != '\0' ? ": " : "",
                          failover.why.text);
-    return xasprintf("%s %s, and the unit waits: %s; start that machine again, or use the mirror, where %s: "
-                     "fleetctl move %s --mirror",
-                     which, state, failover.why.text, loss, home->unit);
+    return xasprintf("%s %s, and the unit waits: %s; %suse the mirror, where %s: fleetctl move %s --mirror",
+                     which, state, failover.why.text,
+                     is_member(scheduler, home) ? "start that machine again, or " : "", loss, home->unit);
 }
 
 char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit)

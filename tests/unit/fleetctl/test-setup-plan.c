@@ -107,7 +107,7 @@ static const struct row {
     {.name = "not told to replace", {BARE(4), DATA THIRD("lost")}, "n4: install"},
     {.name = "alive", {BARE(4), THIRD("hung")}, "only a lost machine", .replace = "n3"},
     {.name = "replaced before", {THIRD("ready"), MEMBER(3)}, "removes nothing", .replace = "n3"},
-    {.name = "replace without a cluster", {BARE(3)}, "removes nothing|needs a cluster", .replace = "n3"},
+    {.name = "replace without a cluster", {BARE(3)}, "nothing: no host|needs a cluster", .replace = "n3"},
     {.name = "upgrade",
      {OLD THIRD("ready"), "build=old\n" MEMBER(2)},
      "n1: replace fleet 3.1.0 by 3.2.0|by another build"},
@@ -147,7 +147,7 @@ static const struct row {
      "n1 has no rule for 80/tcp, 443/tcp, mesh:|n1: allow 10.0.0.2 in|allow 80/tcp, 443/tcp, mesh, 10.0.0.1 "
      "in"},
     {.name = "deleted rules", {"firewall=firewalld\nown_rules=80/tcp 443/tcp mesh\n" ALONE}, ""},
-    {.name = "mistyped", {BARE(4), DATA THIRD("lost")}, "removes nothing|n3 would stay", .replace = "m3"},
+    {.name = "mistyped", {BARE(4), DATA THIRD("lost")}, "no such machine|n3 would stay", .replace = "m3"},
     {.name = "moved to another cluster",
      {"status={'cluster':'B'}\n" SECOND(VOTER(2, "ready")), ALONE},
      "h1 belongs to another cluster now",

@@ -343,8 +343,10 @@ static void test_a_removed_home_is_lost(void **state)
     begin(MANUAL);
     loses_power(w, "a");
     pass(LOST_MS);
+    assert_piece(reason_of(w, DB), "; start that machine again, or use the mirror");
     is_removed(w, "a");
     pass(LOST_MS);
+    assert_piece(reason_of(w, DB), "; use the mirror");
     assert_int_equal(scheduler_machine_state(w->scheduler, mirror()->from), MACHINE_LOST);
     assert_int_equal(failover_judge(w->scheduler, mirror(), NULL, true).verdict, FAILOVER_POSSIBLE);
 }
