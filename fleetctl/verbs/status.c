@@ -290,6 +290,7 @@ static void print_journal(const json_t *machine)
 static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *machine)
 {
     const json_t *unit = json_object_get(machine, "unit");
+    const char *hash = ctl_api_text(json_object_get(machine, "fleet"), "hash");
     _cleanup_(freep) char *status = plain(unit, "statusText");
 
     print_head(ctl, answer, machine, unit);
@@ -300,7 +301,9 @@ static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *m
     print_list(unit, "triggeredBy", "TriggeredBy");
     print_list(unit, "triggers", "Triggers");
     print_list(unit, "documentation", "Docs");
-    print_image(answer);
+    /* The response names only the image of the unit's revision, and a machine may still run another. */
+    if (hash[0] == '\0' || streq(hash, ctl_api_text(answer, "hash")))
+        print_image(answer);
     print_fleet(answer, machine);
     print_data(answer);
     print_end(unit);

@@ -526,6 +526,15 @@ Jan 01 00:00:00 node1 sh[7]: hello
 """, out
 
 
+def test_status_shows_no_image_for_another_revision(b: Bench) -> None:
+    b.fake.add("a.service", SERVICE, "launched")
+    b.fake.on("GET", "/status/a.service", json={
+        "name": "a.service", "desiredState": "launched", "hash": "new", "image": "r.test/shop:v2",
+        "machines": [machine(0, fleet={"hash": "new"}), machine(1, fleet={"hash": "old"})]})
+    new, old = b.expect(["status", "a"], 0, None, "")[1].split("(node2)")
+    assert "Image: r.test/shop:v2" in new and "Image:" not in old, (new, old)
+
+
 def test_status_exit_codes(b: Bench) -> None:
     units: dict[str, list[Json]] = {
         "dead": [machine(0, "inactive")], "half": [machine(0), machine(1, "failed")],
