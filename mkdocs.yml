@@ -7,6 +7,7 @@ theme:
   name: readthedocs
   highlightjs: false # It would be loaded from another site.
 markdown_extensions:
+  - attr_list # For the anchors of the man pages' headings.
   - sane_lists
 hooks:
   - tools/site_hook.py

@@ -5,9 +5,10 @@ So this copies everything that the README leads to, under its path in the source
 import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 from typing import Any
+
+import site_man
 
 TOP = Path(__file__).resolve().parents[1]
 STAGE = TOP / "build-site/source"
@@ -21,13 +22,6 @@ def staged(source: Path) -> Path:
     if source.is_dir():
         return path / "files.md"
     return path if source.suffix in (".md", ".png", ".svg") else path.with_name(f"{path.name}.md")
-
-
-def man_page(source: Path) -> str:
-    html = subprocess.run(["mandoc", "-Thtml", "-Ofragment", source], check=True, text=True, stdout=subprocess.PIPE).stdout
-    html = re.sub(r'<table class="(head|foot)">.*?</table>', "", html, flags=re.S)
-    html = re.sub(r"(</?h)([12])\b", lambda tag: f"{tag[1]}{int(tag[2]) + 1}", html)
-    return f"# {source.stem}({source.suffix[1:]})\n\n{html}"
 
 
 def stage(source: Path) -> None:
@@ -48,7 +42,7 @@ def stage(source: Path) -> None:
     elif source.suffix == ".md":
         target.write_text(LOCAL_LINK.sub(lambda link: link_to((source.parent / link[0]).resolve()), source.read_text()))
     elif source.parent == TOP / "man":
-        target.write_text(man_page(source))
+        target.write_text(site_man.as_markdown(source))
     elif target.suffix == ".md":
         target.write_text(f"{title}````\n{source.read_text()}\n````\n")
     else:
