@@ -246,7 +246,7 @@ components:
       description: kind, unit and machineID identify a problem.
       required: [kind, severity, unit, machineID, hostname, since, summary, reason, advice, affectedCount, affectedUnits]
       properties:
-        kind: {type: string, description: "docs/guide/monitoring.md lists the kinds."}
+        kind: {type: string, description: "docs/reference/problems.md lists the kinds."}
         cause: {type: string, description: "Only in GET /overview: the unit, template or machine ID that related problems share."}
         severity: {type: string, enum: [error, warning]}
         unit: {type: string}
@@ -266,7 +266,7 @@ components:
       properties:
         number: {$ref: Count, description: "Gives the order."}
         at: {$ref: Time, description: "The leader's time."}
-        kind: {type: string, description: "docs/guide/events.md lists the kinds."}
+        kind: {type: string, description: "docs/reference/events.md lists the kinds."}
         severity: {type: string, enum: [info, warning, error]}
         unit: {type: string}
         machineID: {type: string}

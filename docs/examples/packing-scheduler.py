@@ -5,7 +5,7 @@
     packing-scheduler.py NAME [SOCKET | URL [CERTIFICATE]]
 
 It places the units with Scheduler=NAME in [X-Fleet]. For an https URL, CERTIFICATE is the file that
-"fleetctl client-cert NAME --role scheduler" has written. docs/guide/external-schedulers.md explains the API.
+"fleetctl client-cert NAME --role scheduler" has written. docs/reference/external-schedulers.md explains the API.
 """
 
 from __future__ import annotations

@@ -132,7 +132,7 @@ void scheduler_schedule_begins(struct scheduler *scheduler, const Fleet__Schedul
 void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kind, uint64_t term,
                              bool applied, uint64_t now_ms, struct effects *out);
 
-/* ---- other schedulers (docs/guide/external-schedulers.md) ---- */
+/* ---- other schedulers (docs/reference/external-schedulers.md) ---- */
 
 struct scheduler_wanted {
     const char *unit;

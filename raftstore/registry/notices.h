@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A notice is the latest word of a program about one topic of a unit, such as its backup
- * (docs/guide/notices.md). The registry only stores it; the leader makes problems of it. A notice ends with
- * its unit, and with the unit that has sent it. Pure. */
+ * (docs/reference/notices.md). The registry only stores it; the leader makes problems of it. A notice ends
+ * with its unit, and with the unit that has sent it. Pure. */
 #pragma once
 
 #include "base/err.h"

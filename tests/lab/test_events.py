@@ -91,14 +91,14 @@ def test_timers_that_keep_failing_hide_no_other_failure(cluster: Cluster) -> Non
     cluster.ctl(host, "destroy", "nightly", *(f"{name}.{kind}" for name in names for kind in ("timer", "service")))
 
 
-@lab_test(tier="story", pages=["events.md"])
+@lab_test(tier="story")
 def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.write("/root/receiver.py", RECEIVER)
     host.run(["systemd-run", "--unit=receiver", "python3", "/root/receiver.py"])
     host.write(f"{EXAMPLES}/{EXAMPLE.name}", EXAMPLE.read_text().replace("RestartSec=10", "RestartSec=0.5"))
     settings = "'http://127.0.0.1:8099/\nFILTER=--kind=setting'"
-    run_script(host, example("events.md", "webhook.env", {"https://hooks.example.org/fleet": settings}))
+    run_script(host, example("../reference/events.md", "webhook.env", {"https://hooks.example.org/fleet": settings}))
     wait_until(lambda: host.run(["test", "-s", "/var/lib/fleet-webhook/cursor"], check=False).returncode == 0, 20, "a cursor")
     cluster.ctl(host, "set", "voters_grace=11min")
     wait_until(lambda: lines_of(host, "/root/received"), 20, "the first webhook")

@@ -26,10 +26,10 @@ def wait_problems(cluster: Cluster, host: Host, *kinds: str) -> list[dict[str, A
     return wait_until(read, 40, f"the problems {kinds}", accept=lambda found: [item["kind"] for item in found] == list(kinds))
 
 
-@lab_test(tier="story", pages=["notices.md"])
+@lab_test(tier="story")
 def test_the_page(cluster: Cluster) -> None:
     first = cluster.hosts[0]
-    Reader(cluster, TOP / "docs/guide/notices.md").follow()
+    Reader(cluster, TOP / "docs/reference/notices.md").follow()
     assert "NOTICES" not in cluster.ctl(first, "list-applications").stdout
     cluster.ctl(first, "notify", "export", "--unit=export", "--ttl=2s")
     cluster.ctl(first, "notify", "primary", "--unit=export", "node2")

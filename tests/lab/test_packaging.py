@@ -19,7 +19,7 @@ NEEDS = Needs(hosts=1)
 DATA = TOP / "data"
 POLKITD = "/usr/lib/polkit-1/polkitd"
 
-# Ten times what systemd-analyze says. Who adds to it says why, in docs/guide/sandbox.md.
+# Ten times what systemd-analyze says. Who adds to it says why, in docs/reference/sandbox.md.
 EXPOSURE_MAX = {"fleetd.service": 22, "fleet-dns.service": 14, "fleet-forward.service": 16, "fleet-lease.service": 26, "fleet-resolver.service": 16,
                 "fleet-pipe@x.service": 20, "fleet-ports.service": 16, "fleet-stand-in.service": 18}
 
@@ -29,7 +29,7 @@ def as_user(host: Host, user: str, *command: str) -> tuple[int, str]:
     return result.returncode, result.stdout + result.stderr
 
 
-@lab_test(tier="story", pages=["sandbox.md"])
+@lab_test(tier="story")
 def test_sandbox_does_not_get_weaker(cluster: Cluster) -> None:
     if sanitizers.is_sanitized(cluster.build):
         raise NotHere("the sandbox is open for the sanitizers")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Other schedulers place units beside fleet's own: the example of docs/guide/external-schedulers.md runs as users run it."""
+"""Other schedulers place units beside fleet's own: the example of docs/reference/external-schedulers.md runs as users run it."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_a_scheduler_that_is_gone(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "*")
 
 
-@lab_test(tier="story", pages=["external-schedulers.md"])
+@lab_test(tier="story")
 def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     cluster.ctl(one, "client-cert", "laptop", "--role=operator", "--file=/root/laptop.pem")
@@ -125,7 +125,7 @@ def test_the_role_scheduler(cluster: Cluster) -> None:
     one.install(EXAMPLE, "/root/packing-scheduler.py")
     start(cluster, "narrow.service", Scheduler="packer")
     url = f"https://{two.ip}:49153"
-    start_script(one, example("external-schedulers.md", "client-cert", {"node1": two.name}))
+    start_script(one, example("../reference/external-schedulers.md", "client-cert", {"node1": two.name}))
     try:
         wait_once_each(cluster.hosts, ["narrow.service"], DEADLINE_S)
     finally:

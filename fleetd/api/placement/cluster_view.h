@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The whole state of the cluster as JSON, for other schedulers (docs/guide/external-schedulers.md): machines,
- * units, and where which of them is. */
+/* The whole state of the cluster as JSON, for other schedulers (docs/reference/external-schedulers.md):
+ * machines, units, and where which of them is. */
 #pragma once
 
 #include "fleetd/api/request.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* POST /placements: another scheduler places units (docs/guide/external-schedulers.md). The leader's
+/* POST /placements: another scheduler places units (docs/reference/external-schedulers.md). The leader's
  * scheduler decides, and writes what is possible into the registry together with its own placements. So this
  * request proposes no command, and has no result under its request id. If it is sent again to another leader,
  * units that are where they should be count as placed. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Placements that other schedulers ask for (docs/guide/external-schedulers.md). They become part of the
+/* Placements that other schedulers ask for (docs/reference/external-schedulers.md). They become part of the
  * leader's next Schedule command, which is the only one in flight, and are checked against a plan with all
  * that was decided before. So two schedulers that race can never place more on a machine than fits.
  *

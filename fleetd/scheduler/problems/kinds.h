@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The kinds of problems (docs/guide/monitoring.md). The API, the metrics and the events read this table, and
- * fleetctl knows no kind. So a new kind needs a row here, and a rule that finds it (findings.h). */
+/* The kinds of problems (docs/reference/problems.md). The API, the metrics and the events read this table,
+ * and fleetctl knows no kind. So a new kind needs a row here, and a rule that finds it (findings.h). */
 #pragma once
 
 #include "raftstore/registry/events/events.h"

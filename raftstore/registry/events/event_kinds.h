@@ -2,7 +2,7 @@
 /* The kinds of events, and their severities. Pure.
  *
  * Commands and snapshots have a kind's name, so the order of the enum is free, except for the first eight. A
- * new kind needs a feature level, a row in event_kinds.c, and a line in docs/guide/events.md. */
+ * new kind needs a feature level, a row in event_kinds.c, and a line in docs/reference/events.md. */
 #pragma once
 
 #include <stdbool.h>
