@@ -48,6 +48,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
 	fleetd/agent/health/reach.c fleetd/agent/health/reach.h \
 	fleetd/agent/health/serving.c fleetd/agent/health/serving.h \
+	fleetd/agent/health/start_arguments.h \
 	fleetd/agent/health/status.h fleetd/agent/health/step.c \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \

@@ -29,6 +29,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/move/path_list.c fleetd/worker/move/path_list.h \
 	fleetd/worker/move/privileges.c fleetd/worker/move/privileges.h \
 	fleetd/worker/move/programs.c fleetd/worker/move/programs.h \
+	fleetd/worker/move/progress.h \
 	fleetd/worker/move/query.c fleetd/worker/move/query.h \
 	fleetd/worker/move/roster.c fleetd/worker/move/roster.h \
 	fleetd/worker/move/roster_copy.c fleetd/worker/move/roster_copy.h \

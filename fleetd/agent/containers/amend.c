@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "base/libexec.h"
 #include "base/times.h"
-#include "fleetd/agent/health/start_checks.h"
+#include "fleetd/agent/health/start_arguments.h"
 #include "units/quadlet/flags.h"
 #include "units/quadlet/ports.h"
 #include "units/restart.h"

@@ -4,11 +4,7 @@
  * start. */
 #pragma once
 
-/* fleet-health starting SERVICE KIND: an ExecStartPre= that starts the temporary service SERVICE.
- * fleet-health follow UNIT KIND: that service. */
-#define START_CHECKS_LAUNCH "starting"
-#define START_CHECKS_FOLLOW "follow"
-#define START_CHECKS_SERVER "server" /* The KIND of a container that announces a TCP port. */
+#include "fleetd/agent/health/start_arguments.h"
 
 /* Both return an exit status. */
 int start_checks_launch(const char *program, const char *service, const char *kind);

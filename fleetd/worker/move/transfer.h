@@ -5,15 +5,9 @@
 
 #include <stddef.h>
 
+#include "fleetd/worker/move/progress.h"
 #include "fleetd/worker/move/scan.h"
 #include "fleetd/worker/move/site.h"
-
-/* The sender keeps this at the beginning of its standard output. */
-struct transfer_progress {
-    uint64_t pass, done_bytes, total_bytes;
-    uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty; /* Of a mirror (protocol/move_task.h). */
-    uint64_t generation, is_damaged, condition, digest; /* An older fleetd reads only the fields above. */
-};
 
 void transfer_publish(const struct transfer_progress *progress);
 

@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/times.h"
+#include "fleetd/worker/move/progress.h"
 
 #define LOOKS_MAX     4u /* A short command, such as a health check, ends meanwhile. */
 #define PAUSE_US      250000

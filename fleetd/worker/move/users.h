@@ -11,8 +11,6 @@
 #include "base/str.h"
 #include "fleetd/worker/move/scan.h"
 
-#define MOVE_SERVICE_PREFIX "fleetd-move-" /* Of the services that run the tasks of moves. */
-
 struct users_search {
     bool only_writers; /* A file that is open for reading does not count, nor does a read-only mount. */
     /* The directory is, or may be, a mount of the host. Every sandbox has those, so its mounts do not count.
