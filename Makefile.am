@@ -45,6 +45,8 @@ include constraints/automake.mk
 include net/automake.mk
 include raftstore/automake.mk
 include fleetd/automake.mk
+include transfer/automake.mk
+include programs/automake.mk
 include dns/automake.mk
 include forward/automake.mk
 include fleetctl/automake.mk

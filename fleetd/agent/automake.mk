@@ -44,8 +44,8 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/on_disk.c fleetd/agent/files/on_disk.h \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
+	fleetd/agent/cgroup_root.h \
 	fleetd/agent/health/inspection.c fleetd/agent/health/inspection.h \
-	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
 	fleetd/agent/health/reach.c fleetd/agent/health/reach.h \
 	fleetd/agent/health/serving.c fleetd/agent/health/serving.h \
 	fleetd/agent/health/start_arguments.h \
@@ -109,21 +109,3 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/trees/template_trees.c fleetd/agent/trees/template_trees.h \
 	fleetd/agent/trees/tree_disk.c fleetd/agent/trees/tree_disk.h \
 	fleetd/agent/trees/trees.c fleetd/agent/trees/trees.h
-
-# Keeps the lease that units with OnDisconnect=stop are bound to, without fleetd.
-libexec_PROGRAMS += fleetd/fleet-lease
-fleetd_fleet_lease_SOURCES = fleetd/agent/lease/keeper.c fleetd/agent/cgroup_root.h \
-	fleetd/agent/lease/cgroup_kill.c fleetd/agent/lease/cgroup_kill.h fleetd/agent/lease/term.h
-fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a $(SYSTEMD_LIBS) $(NETTLE_LIBS) -lpthread
-
-# Notes that a job has succeeded, without fleetd. It runs once for each job, so it links few libraries.
-libexec_PROGRAMS += fleetd/fleet-job-done
-fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c \
-	fleetd/agent/jobs/shared_recorder.c fleetd/agent/jobs/shared_recorder.h
-fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a $(SYSTEMD_LIBS) $(NETTLE_LIBS)
-
-# Checks the health of a service from within its sandbox. Static, because the sandbox may have no libraries.
-libexec_PROGRAMS += fleetd/fleet-health
-fleetd_fleet_health_SOURCES = fleetd/agent/health/checker.c fleetd/agent/health/start_checks.c fleetd/agent/health/start_checks.h
-fleetd_fleet_health_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a
-fleetd_fleet_health_LDFLAGS = $(AM_LDFLAGS) $(STATIC_LDFLAGS)

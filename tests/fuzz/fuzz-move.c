@@ -13,9 +13,9 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "fleetd/worker/clean/state_tree.h"
-#include "fleetd/worker/move/transfer.h"
 #include "tests/fuzz/fuzz.h"
+#include "transfer/transfer.h"
+#include "transfer/trees/state_tree.h"
 
 #define INPUT_MAX 32768u /* It fits into a socket. */
 

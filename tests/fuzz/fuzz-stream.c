@@ -10,7 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/worker/streams/environment_file.h"
+#include "programs/stream/environment_file.h"
 #include "protocol/channel.h"
 #include "tests/fuzz/fuzz.h"
 

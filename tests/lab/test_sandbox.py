@@ -34,7 +34,7 @@ KINDS = {
     "`ExecPrepare=`": Kind("unit", ("fleetd/agent/prepare/command.c", "fleetd/agent/prepare/helper_unit.c")),
     "the health checker": Kind("unit", ("fleetd/agent/health/step.c",) * 2),
     # test_outage.py runs them.
-    "the start checks of a container": Kind("root", ("fleetd/agent/containers/amend.c", "fleetd/agent/health/start_checks.c")),
+    "the start checks of a container": Kind("root", ("fleetd/agent/containers/amend.c", "programs/health/start_checks.c")),
     "the surge copy": Kind("unit", ("fleetd/agent/ports/surge.c",)),
     "the recorder": Kind("limits", ("fleetd/agent/files/dropin.c",), "fleet-job-done-"),
     "the gate": Kind("limits", ("fleetd/agent/jobs/run_update.c",), "fleetd-gate-"),
@@ -50,8 +50,8 @@ KINDS = {
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c", "fleetd/worker/usage/disks.c"), "fleetd-ask-podman-"),
     # test_streams.py and test_container_exec.py show that its command has the unit's sandbox. Podman and the runtime are
     # root's, as is the "podman run" whose variables they get.
-    "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "fleetd/worker/streams/exec.c",
-                                    "fleetd/worker/streams/container.c")),
+    "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "programs/stream/exec.c",
+                                    "programs/stream/container.c")),
     # test_moves.py shows the sandbox of its rsync.
     "`fleet-move`": Kind("root", tuple(f"fleetd/worker/move/{name}.c"
                                        for name in ("jail", *["query", "launcher"] * 2, *["programs"] * 3))),
@@ -61,8 +61,8 @@ KINDS = {
     "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c"
                                            for name in ("cleanup", "commands", "generator", "name", "task"))),
 }
-NO_PROCESS_OF_A_UNIT = ("fleetd/worker/move/data.c",  # Its caller chooses the command, and is root.
-                        "fleetd/agent/jobs/placeholder.c", "fleetd/agent/health/probe.c", *("fleetd/agent/health/checker.c",) * 2,
+NO_PROCESS_OF_A_UNIT = ("transfer/data.c",  # Its caller chooses the command, and is root.
+                        "fleetd/agent/jobs/placeholder.c", "programs/health/probe.c", *("programs/health/checker.c",) * 2,
                         "fleetd/machine/podman_version.c")
 STARTS = re.compile(r'_add\w*\([^;]*"Service",\s+"Exec(Start|Stop|Reload|Condition)'
                     r'|("|\\n)Exec(Start|Stop|Reload|Condition)\w*=[^ "]|"StartTransientUnit"'

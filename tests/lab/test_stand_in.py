@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A fleetd that cannot start is not a lost host: something answers for it (fleetd/worker/shutdown/stand_in.c), so nothing runs twice; and a
+"""A fleetd that cannot start is not a lost host: something answers for it (programs/stand_in/stand_in.c), so nothing runs twice; and a
 host that is lost while its fleetd is dead, or that was booted without fleetd, is told apart from that."""
 
 from __future__ import annotations

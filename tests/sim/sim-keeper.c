@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Simulates fleet-lease.service (fleetd/agent/lease/keeper.c, data/fleet-lease.service). The units that
+/* Simulates fleet-lease.service (programs/lease/keeper.c, data/fleet-lease.service). The units that
  * are bound to the keeper start it. It sleeps until the lease ends, and then ends with all of them. It
  * works without fleetd. If the keeper is killed, systemd stops the units, too; if it hangs, its watchdog,
  * which follows the end of the lease, kills it. */
@@ -13,7 +13,7 @@
 #include "fleetd/agent/lease/lease.h"
 #include "tests/sim/sim-systemd.h"
 
-#define WATCHDOG_SLACK_MS 1000u /* The same as in fleetd/agent/lease/keeper.c. */
+#define WATCHDOG_SLACK_MS 1000u /* The same as in programs/lease/keeper.c. */
 
 struct step {
     struct systemd *systemd;

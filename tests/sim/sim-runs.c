@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Simulates the notes of ended runs on each host's disk, which survive a power cut
  * (fleetd/agent/jobs/run_disk.h), and fleet-job-done, which notes the success of a job
- * (fleetd/agent/jobs/job_done.c). */
+ * (programs/job_done/job_done.c). */
 #include <config.h>
 
 #include <stdlib.h>

@@ -60,7 +60,7 @@ void sim_bus_answer(struct systemd *systemd, sd_bus_slot *slot, sd_bus_message *
 
 /* ---- sim-systemd.c ---- */
 
-/* The service that holds the lease of this host: fleetd/agent/lease/keeper.c with systemd around it. */
+/* The service that holds the lease of this host: programs/lease/keeper.c with systemd around it. */
 struct sim_keeper {
     enum sim_state state;
     uint64_t round; /* The number of its starts: timers of an earlier start are void. */

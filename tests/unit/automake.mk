@@ -20,10 +20,12 @@ include tests/unit/leader/automake.mk
 include tests/unit/membership/automake.mk
 include tests/unit/net/automake.mk
 include tests/unit/pki/automake.mk
+include tests/unit/programs/automake.mk
 include tests/unit/protocol/automake.mk
 include tests/unit/raftstore/automake.mk
 include tests/unit/registry/automake.mk
 include tests/unit/scheduler/automake.mk
+include tests/unit/transfer/automake.mk
 include tests/unit/units/automake.mk
 include tests/unit/worker/automake.mk
 
@@ -59,7 +61,8 @@ tests_unit_libworlds_a_SOURCES = \
 	tests/unit/support/raft-cluster.c tests/unit/support/raft-cluster.h \
 	tests/unit/support/rollout-world.c tests/unit/support/rollout-world.h \
 	tests/unit/support/store-node.c tests/unit/support/store-node.h
-LDADD = $(WORLDS) tests/fuzz/libfuzz.a forward/libforward.a dns/libdns.a $(FLEET_LIBS) $(SYSTEM_LIBS) $(MNL_LIBS) -lresolv $(CMOCKA_LIBS)
+LDADD = $(WORLDS) tests/fuzz/libfuzz.a programs/libprograms.a transfer/libtransfer.a forward/libforward.a dns/libdns.a \
+	$(FLEET_LIBS) $(SYSTEM_LIBS) $(MNL_LIBS) -lresolv $(CMOCKA_LIBS)
 
 # The API with a fake scheduler.
 API_WORLD = tests/unit/libapiworld.a

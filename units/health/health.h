@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health checks: the options HealthCheck=, ExecHealthCheck=, HealthIntervalSec=, HealthTimeoutSec= and
- * HealthRetries= of [X-Fleet] (fleet.unit(5)). Plain data: fleetd/agent/health/ runs the checks. */
+ * HealthRetries= of [X-Fleet] (fleet.unit(5)). Plain data: programs/health/ runs the checks. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /clean-moved deletes the old copy that a move has left, and forgets the move. First it asks the
- * present homes whether they have the data. The old home makes the other checks (fleetd/worker/move/site.h).
+ * present homes whether they have the data. The old home makes the other checks (transfer/site.h).
  */
 #include <config.h>
 

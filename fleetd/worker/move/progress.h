@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How fleetd follows a fleet-move that it has started: by the name of its service, and by its progress. */
+/* How fleetd follows a fleet-move that it has started: by its files, its service and its progress. */
 #pragma once
 
 #include <stdint.h>
 
+#define MOVES_DIRECTORY     "/run/fleet/moves"
 #define MOVE_SERVICE_PREFIX "fleetd-move-" /* Of the services that run the tasks of moves. */
 
 /* The sender keeps this at the beginning of its standard output. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes the place of fleetd/worker/move/round.c and slots.c. A copy is only the moment of which it has the
+/* Takes the place of transfer/rounds/round.c and slots.c. A copy is only the moment of which it has the
  * data. law-moves.c gives the tasks their times and failures. */
 #include <config.h>
 

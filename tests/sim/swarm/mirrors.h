@@ -6,7 +6,7 @@
 #include "raftstore/registry/move/moves.h"
 #include "tests/sim/swarm/swarm.h"
 
-/* The complete slot of a mirror on one host (fleetd/worker/move/slots.h). */
+/* The complete slot of a mirror on one host (transfer/rounds/slots.h). */
 struct slot {
     bool has_copy;
     uint64_t moment_ms; /* In true time: the copy has all that was written until then. */

@@ -1,21 +1,13 @@
 UNIT_TESTS += \
 	tests/unit/worker/test-connect \
-	tests/unit/worker/test-inventory \
 	tests/unit/worker/test-journal-entry \
 	tests/unit/worker/test-journal-streams \
-	tests/unit/worker/test-listing \
-	tests/unit/worker/test-local-copy \
 	tests/unit/worker/test-measure \
 	tests/unit/worker/test-names \
-	tests/unit/worker/test-path-list \
-	tests/unit/worker/test-pipe-buffers \
-	tests/unit/worker/test-privileges \
 	tests/unit/worker/test-redial \
 	tests/unit/worker/test-shutdown-delay \
-	tests/unit/worker/test-state-tree \
 	tests/unit/worker/test-streams \
 	tests/unit/worker/test-unit-journal \
 	tests/unit/worker/test-uplink
 
-tests_unit_worker_test_local_copy_LDFLAGS = -Wl,--wrap=scan_is_recent,--wrap=scan_arm,--wrap=freeze_begin
 tests_unit_worker_test_names_LDFLAGS = -Wl,--wrap=uplink_send,--wrap=uplink_poll_silence,--wrap=uplink_leader_id

@@ -13,8 +13,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/times.h"
-#include "fleetd/worker/streams/environment_file.h"
 #include "fleetd/worker/streams/streams.h"
+#include "programs/stream/environment_file.h"
 #include "tests/unit/support/port-world.h"
 
 #define MACHINE(n) "0000000000000000000000000000000" #n

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A stored inventory (tests/data/README.md) still tells a faithful copy of its data from other data. */
+#include <config.h>
+
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "tests/unit/support/remove-directory.h"
+#include "transfer/inventories/inventory.h"
+
+#define MIRROR_ID 7
+#define MTIME_S   1700000000
+
+static char *sample;
+static size_t sample_size;
+
+static int setup(void **state)
+{
+    _cleanup_(closep) int file = open(SOURCE_DIR "/tests/data/inventory-1", O_RDONLY | O_CLOEXEC);
+    char *path = xasprintf("%s/test-inventory-XXXXXX", getenv("TMPDIR") ?: "/tmp");
+
+    *state = path;
+    assert_int_equal(file_read_fd(file, 4096, &sample, &sample_size), 0);
+    return mkdtemp(path) == NULL ? -1 : chdir(path) ?: mkdir("data", 0700) ?: mkdir("data/table", 0700);
+}
+
+static int teardown(void **state)
+{
+    remove_directory(*state);
+    free(*state);
+    free(sample);
+    return 0;
+}
+
+static void write_file(const char *path, const char *bytes, size_t size, time_t mtime_s)
+{
+    _cleanup_(closep) int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+    assert_int_equal(file_write_all(file, bytes, size), 0);
+    assert_int_equal(futimens(file, (struct timespec[]){{mtime_s, 0}, {mtime_s, 0}}), 0);
+}
+
+static int judge(const char *rows, time_t mtime_s)
+{
+    _cleanup_(inventories_done) struct inventories all = inventories_of(open(".", O_RDONLY | O_CLOEXEC));
+    _cleanup_(inventory_done) struct inventory inventory = {.file = -1, .data = -1};
+    _cleanup_(freep) char *name = xasprintf("%d", MIRROR_ID);
+
+    write_file(name, sample, sample_size, MTIME_S);
+    write_file("data/table/rows", rows, strlen(rows), mtime_s);
+    inventory = inventory_open(&all, MIRROR_ID, NULL);
+    assert_int_equal(inventory.header.generation, 42);
+    assert_true(inventory.header.is_sealed);
+    return inventory_judge(&inventory, NULL);
+}
+
+static void test_format_1(void **state)
+{
+    assert_int_equal(judge("tea\n", MTIME_S), 0);
+    assert_int_equal(judge("tea\n", MTIME_S - 1), 1);
+    assert_int_equal(judge("", MTIME_S), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_format_1, setup, teardown)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
