@@ -6,6 +6,8 @@ use_directory_urls: false # The pages also work without a web server.
 theme:
   name: readthedocs
   highlightjs: false # It would be loaded from another site.
+extra_css:
+  - site.css # The hook copies it from tools/.
 markdown_extensions:
   - attr_list # For the anchors of the man pages' headings.
   - sane_lists

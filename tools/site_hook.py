@@ -50,10 +50,14 @@ def stage(source: Path) -> None:
 
 
 def navigation() -> list[dict[str, Any]]:
-    """One section for each heading of the index that has links."""
+    """One section for each heading of the index that has a table, with the pages in its first column. mkdocs can list a page
+    only once."""
     sections: list[dict[str, Any]] = [{"Home": "README.md"}, {"Contents": "docs/README.md"}]
+    listed: set[str] = set()
     for heading, text in re.findall(r"^#+ (.*)\n((?:(?!#).*\n)*)", INDEX.read_text(), re.M):
-        pages = [str(staged((INDEX.parent / link).resolve()).relative_to(STAGE)) for link in LOCAL_LINK.findall(text)]
+        links = LOCAL_LINK.findall("\n".join(re.findall(r"^\|([^|]*)\|", text, re.M)))
+        pages = [str(staged((INDEX.parent / link).resolve()).relative_to(STAGE)) for link in links if link not in listed]
+        listed.update(links)
         if pages:
             sections.append({heading: pages})
     return sections
@@ -62,5 +66,17 @@ def navigation() -> list[dict[str, Any]]:
 def on_config(config: dict[str, Any]) -> None:
     shutil.rmtree(STAGE, ignore_errors=True)
     stage(TOP / "README.md")
+    shutil.copyfile(TOP / "tools/site.css", STAGE / "site.css")
     config["docs_dir"] = str(STAGE)
     config["nav"] = navigation()
+
+
+def on_page_content(html: str, **_: Any) -> str:
+    """The theme styles only tables of this class. Its script would add the class, but Debian 12 lacks that script."""
+    return html.replace("<table>", '<table class="docutils">')
+
+
+def on_post_page(html: str, config: dict[str, Any], **_: Any) -> str:
+    """Debian 12's theme asks for another version of jQuery than it ships. Without jQuery, the menu does not open on a phone."""
+    shipped = [script.name for directory in config["theme"].dirs for script in Path(directory).glob("js/jquery-*.min.js")]
+    return re.sub(r'(?<=js/)jquery-[\d.]+min\.js(?=")', shipped[0], html) if shipped else html
