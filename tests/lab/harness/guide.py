@@ -2,6 +2,7 @@
 """Checks that each page of docs/guide has a story, or a reason why it has none. tools/lint runs this program.
 
 It prints the pages without a story. If the rule is broken, or a test lacks its tier, it says so and exits with 1.
+A story may also name a page of the reference, as "../reference/NAME.md".
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ def findings() -> list[str]:
     return [*(f'docs/guide/{page} has no story: give a lab test tier="story" and pages=["{page}"], or give a reason in {table}'
               for page in sorted(pages - stories.keys() - WITHOUT_STORY.keys())),
             *(f"{stories.get(page, table)} names docs/guide/{page}, which does not exist"
-              for page in sorted((stories.keys() | WITHOUT_STORY.keys()) - pages)),
+              for page in sorted(stories.keys() | WITHOUT_STORY.keys()) if not (TOP / "docs/guide" / page).is_file()),
             *(f"docs/guide/{page} has the story {stories[page]}: remove the page from {table}"
               for page in sorted(stories.keys() & WITHOUT_STORY.keys()))]
 
