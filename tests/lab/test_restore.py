@@ -381,7 +381,7 @@ def set_up_own_server(cluster: Cluster) -> None:
     """The page's program, in a service. The file "fault" replaces its dumps."""
     host, [programs, *_] = cluster.hosts[0], Path("/usr/lib/postgresql").glob("*/bin")
     fault = 'set -eu\n[ "$1" != dump ] || [ ! -e /var/lib/own/fault ] || exec sh /var/lib/own/fault\n'
-    host.write("/root/own/bin/dumps", example("dumps.md", "#!/bin/sh", {"set -eu\n": fault}), 0o755)
+    host.write("/root/own/bin/dumps", example("../reference/dumps.md", "#!/bin/sh", {"set -eu\n": fault}), 0o755)
     host.write("/root/own/own.service",
                f"[Service]\nType=notify\nUser=postgres\nStateDirectory=own\nEnvironment=PATH=%Y/bin:{programs}:/usr/bin\n"
                "Environment=PGDATA=/var/lib/own/data PGHOST=/var/lib/own\nExecStartPre=-env initdb -N --wal-segsize=1\n"
@@ -417,7 +417,7 @@ def cut_dumps(cluster: Cluster) -> None:
     assert (after := snapshots(cluster, "--tag=database=wiki")) == before, after
 
 
-@lab_test(tier="story", pages=["dumps.md"], topic="streams", hosts=2)
+@lab_test(tier="story", pages=["../reference/dumps.md"], topic="streams", hosts=2)
 def test_a_dump_program(cluster: Cluster) -> None:
     set_up_vault(cluster)
     set_up_own_server(cluster)

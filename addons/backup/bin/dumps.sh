@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# A server is a unit whose labels name a dump program (docs/guide/dumps.md). A dump's snapshot has the tags "dump",
+# A server is a unit whose labels name a dump program (docs/reference/dumps.md). A dump's snapshot has the tags "dump",
 # "unit=SERVER" and "database=NAME", and the file /NAME.dump. These functions need the role operator.
 
 # A machine runs only one job without a reservation for each CPU, and these jobs wait for each other.
