@@ -91,7 +91,7 @@ def test_timers_that_keep_failing_hide_no_other_failure(cluster: Cluster) -> Non
     cluster.ctl(host, "destroy", "nightly", *(f"{name}.{kind}" for name in names for kind in ("timer", "service")))
 
 
-@lab_test(tier="story")
+@lab_test(tier="story", pages=["../reference/events.md"])
 def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.write("/root/receiver.py", RECEIVER)

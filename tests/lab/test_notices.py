@@ -26,7 +26,7 @@ def wait_problems(cluster: Cluster, host: Host, *kinds: str) -> list[dict[str, A
     return wait_until(read, 40, f"the problems {kinds}", accept=lambda found: [item["kind"] for item in found] == list(kinds))
 
 
-@lab_test(tier="story")
+@lab_test(tier="story", pages=["../reference/notices.md"])
 def test_the_page(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     Reader(cluster, TOP / "docs/reference/notices.md").follow()

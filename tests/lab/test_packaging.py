@@ -29,7 +29,7 @@ def as_user(host: Host, user: str, *command: str) -> tuple[int, str]:
     return result.returncode, result.stdout + result.stderr
 
 
-@lab_test(tier="story")
+@lab_test(tier="story", pages=["../reference/sandbox.md"])
 def test_sandbox_does_not_get_weaker(cluster: Cluster) -> None:
     if sanitizers.is_sanitized(cluster.build):
         raise NotHere("the sandbox is open for the sanitizers")

@@ -100,7 +100,7 @@ def test_a_scheduler_that_is_gone(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "*")
 
 
-@lab_test(tier="story")
+@lab_test(tier="story", pages=["../reference/external-schedulers.md"])
 def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     cluster.ctl(one, "client-cert", "laptop", "--role=operator", "--file=/root/laptop.pem")
