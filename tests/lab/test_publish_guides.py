@@ -92,3 +92,62 @@ def test_guide_publishing(cluster: Cluster) -> None:
     cluster.ctl(host, "apply", PUBLISH, "/root/web.service", timeout=120)
     visit = f"curl -sk --resolve shop.example.com:443:{host.ip} https://shop.example.com/"
     wait_until(lambda: run_script(host, visit) == "shop", 30, "the site")
+
+
+NAMES_ITS_HOST = """import http.server, socket
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(socket.gethostname().encode())
+    do_POST = do_GET
+http.server.ThreadingHTTPServer(("", 8080), Handler).serve_forever()
+"""
+REPLICAS = """[Service]
+ExecStart=python3 /srv/web.py
+[X-Fleet]
+Replicas=3
+MaxPer=machine=1
+Announce=http:8080
+Publish=http://shop.example.com
+PublishAllow=/admin 192.0.2.0/24
+UpdateWatchSec=1
+"""
+
+
+@lab_test(tier="long", hosts=3, deadline_s=300)
+def test_a_cookie_keeps_a_visitor_on_one_replica(cluster: Cluster) -> None:
+    first = cluster.hosts[0]
+    for host in cluster.hosts:
+        prepare(host)
+        install_names(host, cluster.build)
+        host.write("/srv/web.py", NAMES_ITS_HOST)
+    first.write("/root/web@.service", REPLICAS)
+    first.write("/root/upload", "x" * 50000)
+    cluster.ctl(first, "add", "publish", PUBLISH)
+    cluster.ctl(first, "set", "service_network=10.96.0.0/16")
+    cluster.ctl(first, "apply", PUBLISH, "/root/web@.service", timeout=120)
+
+    def visit(options: str, path: str = "/") -> set[str]:
+        """The responses to four requests through each proxy."""
+        requests = [f"curl -s {options} --resolve shop.example.com:80:{proxy.ip} http://shop.example.com{path}; echo"
+                    for proxy in cluster.hosts * 4]
+        return set(run_script(first, "\n".join(requests)).splitlines())
+
+    everybody = {host.name for host in cluster.hosts}
+    with_cookie = "-b cookies -c cookies"
+    assert len(visit(with_cookie)) > 1
+    run_script(first, example("publishing.md", "server-template"))
+    wait_until(lambda: visit("") == everybody, 30, "new visitors on all replicas")
+    [chosen] = visit(with_cookie)
+    as_websocket = "-H 'Upgrade: websocket' -H 'Connection: upgrade' -H 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=='"
+    assert visit(f"{with_cookie} {as_websocket}") == {chosen}
+    assert visit(f"{with_cookie} --data-binary @upload") == {chosen}
+    assert visit(f"{with_cookie} -o /dev/null -w '%{{http_code}}'", "/admin") == {"403"}
+
+    [name] = [line.split()[0] for line in cluster.ctl(first, "list-units", "--fields=unit,hostname", "web@*").stdout.splitlines()
+              if line.endswith(chosen)]
+    cluster.ctl(first, "stop", name)
+    [successor] = visit(with_cookie)
+    assert successor in everybody - {chosen}
