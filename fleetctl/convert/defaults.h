@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What Docker gives a container without being asked, and Podman does not: capabilities, kernel settings and
- * addresses. docs/guide/compose.md has the list. */
+ * addresses. docs/reference/compose.md has the list. */
 #pragma once
 
 #include "fleetctl/convert/draft.h"
