@@ -18,10 +18,8 @@ from fleet import TOP  # noqa: E402
 from lab import LabError  # noqa: E402
 
 WITHOUT_STORY = {
-    "builds.md": "it needs Docker and Podman; the long tests of test_builds.py follow it",
     "comparison.md": "it compares products, and has no commands",
     "postgres-upgrades.md": "it needs two releases of Debian; the long tests of test_postgres_upgrades.py follow it",
-    "setup.md": "it downloads base systems; the long tests of test_setup.py and test_three_commands.py follow it",
 }
 
 

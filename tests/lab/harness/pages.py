@@ -115,14 +115,19 @@ def steps_of(page: str) -> list[Command | File | Action]:
     return steps
 
 
-def example(page: str, words: str, replace: Mapping[str, str] = {}) -> str:
-    """The one fenced or indented block of a guide's page that has these words. 'replace' fills in its placeholders."""
-    blocks = BLOCK.findall((TOP / "docs/guide" / page).read_text())
+def block_of(page: Path, words: str, replace: Mapping[str, str] = {}) -> str:
+    """The one fenced or indented block of a page that has these words. 'replace' fills in its placeholders."""
+    blocks = BLOCK.findall(page.read_text())
     [text] = [dedent(fenced + indented) for kind, fenced, indented in blocks if kind != "console" and words in fenced + indented]
     for old, new in replace.items():
-        assert old in text, f"{page}: no {old!r} in:\n{text}"
+        assert old in text, f"{page.name}: no {old!r} in:\n{text}"
         text = text.replace(old, new)
     return text
+
+
+def example(page: str, words: str, replace: Mapping[str, str] = {}) -> str:
+    """block_of() a page of the guide."""
+    return block_of(TOP / "docs/guide" / page, words, replace)
 
 
 def commands_by_hand() -> list[str]:

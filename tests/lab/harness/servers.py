@@ -26,7 +26,7 @@ BASE_PACKAGES = ["nftables", "rsync"]
 PODMAN = ["podman", "ca-certificates", "aardvark-dns", "catatonit"]
 # The layout of tools/package, from an ordinary build in seconds. make rebuilds no program, even on another release.
 QUICK_TARBALL = f"""
-programs=$(find . -type f -executable -printf '-o %P ')
+programs=$(find . -ignore_readdir_race -type f -executable -printf '-o %P ')
 make -s -o Makefile $programs install-exec-am install-data-am DESTDIR="$1" >/dev/null
 top=$(sed -n 's/^abs_top_srcdir = //p' Makefile)
 tree=$1/usr/local
