@@ -157,7 +157,7 @@ def test_deleted_directories_return(cluster: Cluster) -> None:
         assert rows == "saved\nsaved\n"
 
 
-@lab_test(tier="ci", hosts=6, spare=3)
+@lab_test(tier="slow", hosts=6, spare=3)
 def test_all_hosts_are_lost(cluster: Cluster) -> None:
     """The shop with PostgreSQL, and uploads with a large file as their program."""
     first = cluster.hosts[0]

@@ -381,7 +381,7 @@ def test_the_leader_is_removed(cluster: Cluster) -> None:
     assert others[0].is_active("kept.service")
 
 
-@lab_test(tier="ci", hosts=3, deadline_s=120)
+@lab_test(tier="slow", hosts=3, deadline_s=120)
 def test_hosts_leave_until_one_is_left(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.wait_voters(3)

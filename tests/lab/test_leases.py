@@ -146,7 +146,7 @@ def freeze_and_thaw_the_leader(cluster: Cluster, *durations_s: float) -> None:
         assert_alone(cluster.hosts, before)
 
 
-@lab_test(tier="ci", deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_the_leader_is_frozen_and_thawed(cluster: Cluster) -> None:
     freeze_and_thaw_the_leader(cluster, AGENT_TTL_S + 1)
 
@@ -156,7 +156,7 @@ def test_the_leader_is_frozen_for_several_times_the_ttl(cluster: Cluster) -> Non
     freeze_and_thaw_the_leader(cluster, 15, 30)
 
 
-@lab_test(tier="ci", deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_the_leader_is_cut_off_with_what_it_runs(cluster: Cluster) -> None:
     before = start_all(cluster)
     leader = cluster.wait_leader()

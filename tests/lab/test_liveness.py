@@ -54,7 +54,7 @@ def test_fleetd_stopped_on_purpose_for_long(cluster: Cluster) -> None:
         assert_nothing_bounced(cluster, before)
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_host_that_dies_while_its_fleetd_is_stopped(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -91,7 +91,7 @@ def test_leader_host_frozen(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_hung_host_that_dies_is_replaced(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     host = cluster.others_of(cluster.wait_leader())[0]

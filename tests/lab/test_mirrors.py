@@ -125,7 +125,7 @@ def others(cluster: Cluster, *hosts: Host) -> list[Host]:
     return [host for host in cluster.hosts if host not in hosts]
 
 
-@lab_test(tier="ci", hosts=3, deadline_s=400)
+@lab_test(tier="slow", hosts=3, deadline_s=400)
 def test_a_home_that_is_cut_off_fails_over(cluster: Cluster) -> None:
     home, mirror = start_ledger(cluster, *AUTOMATIC, service=("DynamicUser=yes",))
     ctl(cluster, "start", write(cluster, "worker.service", "[Service]", "ExecStart=/bin/sleep inf", "TimeoutStopSec=3",

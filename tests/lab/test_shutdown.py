@@ -145,7 +145,7 @@ def test_what_can_move_runs_elsewhere_first(cluster: Cluster) -> None:
     wait_once_each(cluster.hosts, ["stays.service"], 10)
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_the_leader_is_shut_down(cluster: Cluster) -> None:
     cluster.wait_ready(3)
     cluster.wait_voters(3)
@@ -178,7 +178,7 @@ def test_the_time_is_kept(cluster: Cluster) -> None:
     print(f"with InhibitDelayMaxSec=2 units were stopped after {stopped_s:.2f} s")
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     begin(cluster)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -207,7 +207,7 @@ def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     back(cluster, host)
 
 
-@lab_test(tier="ci", deadline_s=180)
+@lab_test(tier="slow", deadline_s=180)
 def test_all_are_shut_down_together(cluster: Cluster) -> None:
     """Nothing bounces about: each unit is in the end where it was in the beginning."""
     begin(cluster)

@@ -121,7 +121,7 @@ def test_exit_code_says_what_became_of_a_unit(cluster: Cluster) -> None:
         assert not any(traces(host, unit) for unit in ("done.service", "fails.service", "runs.service"))
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_instances_of_a_template_spread_over_the_hosts(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_service(one, "hello@.service", {"Conflicts": "hello@*"}, execstart="/bin/sh -c 'echo hello %i; sleep 9d'")
@@ -139,7 +139,7 @@ def test_instances_of_a_template_spread_over_the_hosts(cluster: Cluster) -> None
     assert homes(cluster.hosts, "hello@*") == {}
 
 
-@lab_test(tier="ci", deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_units_of_a_crashed_host_run_elsewhere(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)  # Two can spare none.
