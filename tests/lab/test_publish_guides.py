@@ -3,13 +3,14 @@
 
 from __future__ import annotations
 
+import debs
 import test_remote
 from fleet import TOP, Cluster, install_names
 from lab import Lab, wait_until
 from pages import File, commands_by_hand, example, install, run_script, steps_of
 from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare, self_signed
 from test_shop import set_up
-from testing import NotHere, lab_test
+from testing import lab_test
 from vm_fleet import network_examples
 from witness import lives
 
@@ -65,7 +66,7 @@ def test_guide_own_proxy(cluster: Cluster) -> None:
 
     [host] = cluster.hosts
     if host.run(["which", "nginx"], check=False).returncode != 0:
-        raise NotHere("the package nginx is not installed")
+        debs.install(host, "nginx", start=False)
     prepare(host)
     for step in steps_of((TOP / "docs/guide/own-proxy.md").read_text()):
         assert isinstance(step, File)
