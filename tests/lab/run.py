@@ -3,7 +3,7 @@
 """Runs the lab's tests: every function test_* of every tests/lab/test_*.py, on hosts of its own (see testing.py).
 
     run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--tier TIER,... | --long | --long-only]
-           [--topic TOPIC,...] [--only KIND] [--list] [--except PATTERN] [PATTERN...]
+           [--topic TOPIC,...] [--only KIND] [--require-all] [--first-logs DIR] [--list] [--except PATTERN] [PATTERN...]
 
 A pattern is a part of "file:function". One line per test, and one per file with its processor time; at the end exactly one line
 "N passed, N failed". The tier "long" runs only on request (testing.py). With --jobs N so many files at a time;
@@ -47,7 +47,7 @@ from catalog import Test, tests_in  # noqa: E402
 from fleet import TOP, Cluster  # noqa: E402
 from lab import BASE_DIR, Lab, LabError, exit_on_signals  # noqa: E402
 from processor_time import Meter  # noqa: E402
-from testing import TIERS, TOPICS, Needs, NotHere  # noqa: E402
+from testing import TIERS, TOPICS, Needs, NotHere, Unavoidable  # noqa: E402
 from vm_fleet import add_vms  # noqa: E402
 
 JOURNAL_LINES = 150
@@ -55,7 +55,7 @@ DISTURBED_S = 1.0  # Of a test's time: then its failure is not taken for the pro
 REPEATED_MAX = 2  # Files that may fail beside others. With more of them the product is at fault, unless the machine is busy.
 POSTPONED_MAX = 10  # Whether it has become busy shows only when no test runs. So many failed files wait for that.
 SLOWEST_SHOWN = 10
-REPEATED_AT_ONCE = "meanwhile: once more"
+SECOND_ATTEMPT = "Passed on a second attempt: "
 NEVER_EXCUSED = re.compile(r"A sanitizer has found|Assertion .* failed")  # Such a fault may well show only once.
 
 
@@ -130,11 +130,36 @@ class Stage:
         return text
 
 
+class FirstAttempts:
+    """The output of each file's first attempt, if the file is repeated."""
+
+    def __init__(self, directory: Path | None) -> None:
+        self._directory = directory
+        self._logs: dict[str, str] = {}
+
+    def record(self, name: str, log: str) -> None:
+        self._logs.setdefault(name, log)
+
+    def report(self, name: str) -> None:
+        """The file has passed. If an earlier attempt has failed, this saves its log, and says where."""
+        if name not in self._logs:
+            return
+        if self._directory is None:
+            print(f"{SECOND_ATTEMPT}{name}", flush=True)
+            return
+        self._directory.mkdir(parents=True, exist_ok=True)
+        path = self._directory / f"{name}.log"
+        path.write_text(self._logs[name])
+        print(f"{SECOND_ATTEMPT}{name}, first log: {path}", flush=True)
+
+
 class Runner:
-    def __init__(self, build: Path, keep_going: bool, meter: Meter) -> None:
-        self.build = build
+    def __init__(self, arguments: argparse.Namespace, meter: Meter) -> None:
+        self.build: Path = arguments.build
         self.meter = meter
-        self.keep_going = keep_going
+        self.keep_going: bool = arguments.keep_going
+        self.require_all: bool = arguments.require_all
+        self.first_attempts = FirstAttempts(arguments.first_logs)
         self.shared: Stage | None = None
         self.passed = 0
         self.failed = 0
@@ -145,13 +170,15 @@ class Runner:
         What fails while the machine itself is disturbed (measured: patience.py) shows nothing: it is run once more, on
         fresh hosts; with the tests before it, where they share these. It must pass then.
         """
-        before, first = self.passed, 0
+        before, failed_before, first = self.passed, self.failed, 0
         for may_repeat in (True, False):
             failed = self.run_from(tests, first, may_repeat and not self.keep_going)
             if failed is None:
-                return
+                break
             first = 0 if getattr(tests[0].module, "SHARED", False) else failed
             self.passed = before + first
+        if self.failed == failed_before:
+            self.first_attempts.report(tests[0].module.__name__)
 
     def run_from(self, tests: list[Test], first: int, may_repeat: bool) -> int | None:
         """Returns the index of a test that is to be repeated, or None."""
@@ -165,15 +192,18 @@ class Runner:
                 try:
                     failure = self.run_test(test)
                 except NotHere as missing:
-                    print(f"NOT RUN {test.name}: {missing}", flush=True)
-                    continue
+                    if not self.require_all or isinstance(missing, Unavoidable):
+                        print(f"NOT RUN {test.name}: {missing}", flush=True)
+                        continue
+                    failure = f"It cannot run, but all tests are required: {missing}"
                 disturbed_s = patience.disturbed_s() - disturbed_s
                 print(f"{'FAILED' if failure else 'ok':6} {test.name} ({time.monotonic() - begin:.1f} s, "
                       f"processor {self.meter.total_s() - used_s:.1f} s)")
                 if failure:
                     print("".join(f"    {line}\n" for line in failure.splitlines()), end="")
                     if may_repeat and disturbed_s > DISTURBED_S and not NEVER_EXCUSED.search(failure):
-                        print(f"    the machine itself was disturbed for {disturbed_s:.1f} s {REPEATED_AT_ONCE}", flush=True)
+                        print(f"    the machine itself was disturbed for {disturbed_s:.1f} s meanwhile: once more", flush=True)
+                        self.first_attempts.record(test.module.__name__, f"FAILED {test.name}\n{failure}")
                         return index
                     self.failed += 1
                     if not self.keep_going:
@@ -229,13 +259,14 @@ class File:
 class Jobs:
     """Runs files side by side, each in a run.py of its own, and prints what one said when it has ended."""
 
-    def __init__(self, options: list[str], keep_going: bool) -> None:
+    def __init__(self, options: list[str], keep_going: bool, first_attempts: FirstAttempts) -> None:
         self.options = options
+        self.first_attempts = first_attempts
         self.keep_going = keep_going
         self.passed = 0
         self.failed = 0
         self.is_busy = patience.is_busy()
-        self.retried: list[str] = []
+        self.passed_files: list[str] = []
         self.took_s: dict[str, float] = {}
         self._to_repeat: list[File] = []
         self._patience = 1
@@ -261,8 +292,6 @@ class Jobs:
             print(f"Failed beside others (above), and once more alone{longer}: {names}", flush=True)
             self._run_files(repeated, 1, may_repeat=is_busy and attempt == 2)
             self._patience = 1
-            if not self.failed:
-                self.retried += [file.name for file in repeated if file not in self._to_repeat]
 
     def _run_files(self, files: list[File], width: int, may_repeat: bool) -> None:
         with ThreadPoolExecutor(width) as pool:
@@ -296,13 +325,16 @@ class Jobs:
             if result is None:
                 said += f"FAILED {file.name}: run.py ended with {process.returncode}\n"
             may_repeat = may_repeat and (self.is_busy or len(self._to_repeat) < POSTPONED_MAX)
+            said, repetitions = re.subn(f"^{SECOND_ATTEMPT}.*\n", "", said, flags=re.MULTILINE)
+            if failed or repetitions:
+                self.first_attempts.record(file.name, said)
             if failed and may_repeat and not NEVER_EXCUSED.search(said):
                 self._to_repeat.append(file)
             else:
                 self.passed += passed
                 self.failed += failed
-                if not failed and REPEATED_AT_ONCE in said:
-                    self.retried.append(file.name)
+                if not failed:
+                    self.passed_files.append(file.name)
             print(said, end="", flush=True)
 
 
@@ -312,6 +344,7 @@ def options_of(arguments: argparse.Namespace) -> list[str]:
     options += [f"--except={pattern}" for pattern in arguments.excepted]
     options += ["--only", arguments.only] if arguments.only else []
     options += ["--keep-going"] if arguments.keep_going else []
+    options += ["--require-all"] if arguments.require_all else []
     return options
 
 
@@ -321,7 +354,7 @@ def file_of(tests: list[Test]) -> File:
 
 
 def run_jobs(arguments: argparse.Namespace, files: list[File], meter: Meter) -> tuple[int, int]:
-    jobs = Jobs(options_of(arguments), arguments.keep_going)
+    jobs = Jobs(options_of(arguments), arguments.keep_going, FirstAttempts(arguments.first_logs))
     files = sorted(files, key=lambda file: -file.deadlines_s)  # So that no long one is left to run at the end by itself.
     if jobs.is_busy:
         print("The machine is busy: running half as many files at a time.", flush=True)
@@ -330,13 +363,13 @@ def run_jobs(arguments: argparse.Namespace, files: list[File], meter: Meter) -> 
     slowest = sorted(jobs.took_s.items(), key=lambda item: -item[1])[:SLOWEST_SHOWN]
     print(f"Slowest files: {', '.join(f'{name} {seconds:.0f} s' for name, seconds in slowest)}")
     print(f"Processor time of all files: {meter.total_s():.0f} s{meter.caveat}")
-    if jobs.retried:
-        print(f"Passed on a second attempt: {' '.join(dict.fromkeys(jobs.retried))}")
+    for name in jobs.passed_files:
+        jobs.first_attempts.report(name)
     return jobs.passed, jobs.failed
 
 
 def run_here(arguments: argparse.Namespace, plan: list[list[Test]], meter: Meter) -> tuple[int, int]:
-    runner = Runner(arguments.build, arguments.keep_going, meter)
+    runner = Runner(arguments, meter)
     with patience.watch(BASE_DIR):
         for tests in plan:
             runner.run_module(tests)
@@ -356,7 +389,8 @@ def run_on_release(arguments: argparse.Namespace) -> NoReturn:
         release.build(arguments.build)
     except LabError as error:
         sys.exit(f"run.py: {error}")
-    os.execv("/usr/bin/python3", ["python3", "-B", str(HERE / "run.py"), *options_of(arguments),
+    first_logs = ["--first-logs", str(arguments.first_logs)] if arguments.first_logs else []
+    os.execv("/usr/bin/python3", ["python3", "-B", str(HERE / "run.py"), *options_of(arguments), *first_logs,
                                   "--jobs", str(arguments.jobs), *arguments.patterns])
 
 
@@ -386,6 +420,10 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--except", dest="excepted", action="append", default=[], metavar="PATTERN", help="skip these tests")
     parser.add_argument("--only", choices=("alone", "together"), help="only the files that need the machine for "
                         "themselves, or only the others")
+    parser.add_argument("--require-all", action="store_true", help="a test fails if it lacks a package or a download, "
+                        "instead of saying NOT RUN")
+    parser.add_argument("--first-logs", type=lambda text: Path(text).absolute(), metavar="DIR",
+                        help="if a file passes only on its second attempt, save the output of the first one here")
     parser.add_argument("--list", action="store_true", help="only list the tests")
     parser.add_argument("patterns", nargs="*", metavar="PATTERN", help='part of "file:function"')
     return parser.parse_args()

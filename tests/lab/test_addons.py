@@ -11,7 +11,7 @@ from lab import wait_until
 from pages import Reader, run_script
 from publishing import PUBLISH, copy_example, prepare
 from test_publish import Site
-from testing import NotHere, lab_test
+from testing import Unavoidable, lab_test
 from witness import lives
 
 TOPIC = "publishing"
@@ -74,7 +74,7 @@ def copy_old_example(site: Site) -> None:
     def git(*words: str) -> str:
         result = subprocess.run(["git", "-c", "safe.directory=*", "-C", str(TOP), *words], capture_output=True, text=True)
         if result.returncode != 0:
-            raise NotHere("the history of version 3.0.0 is not here")
+            raise Unavoidable("the history of version 3.0.0 is not here")
         return result.stdout
 
     site.host.run(["rm", "-r", PUBLISH])

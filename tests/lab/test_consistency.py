@@ -19,7 +19,7 @@ from lab import Host, wait_until
 from linear import DONE, UNKNOWN, Call, contradiction
 from test_ledger import cut, deafen, freeze, kill, stop
 from test_versions import LEVEL_1, check_alike, previous_build, switch
-from testing import NotHere, lab_test
+from testing import Unavoidable, lab_test
 
 TOPIC = "consensus"
 AGENT_TTL_S = 5
@@ -105,7 +105,7 @@ def test_a_repeated_request_is_not_applied_again(cluster: Cluster) -> None:
         if forgotten:
             return
         cluster.wait_ready()
-    raise NotHere(f"this machine makes no {REMEMBERED} changes in the {REPEATED_FOR_S} s in which a request is repeated")
+    raise Unavoidable(f"this machine makes no {REMEMBERED} changes in the {REPEATED_FOR_S} s in which a request is repeated")
 
 
 @lab_test(tier="slow", hosts=3, conf=CONF, deadline_s=120)

@@ -16,7 +16,7 @@ from fleet import TOP, Cluster
 from lab import Host, Lab
 from packages import like_a_server
 from pages import apply_static_site, commands_by_hand
-from testing import NotHere, lab_test
+from testing import Unavoidable, lab_test
 
 TOPIC = "packages"
 ALONE = True  # Building takes all processors.
@@ -43,7 +43,7 @@ def install(host: Host, needless: str) -> None:
 @lab_test(tier="long", hosts=3, deadline_s=3600)
 def test_from_a_tarball_and_from_a_clone(lab: Lab) -> None:
     if not (TOP / ".git").exists():
-        raise NotHere("this is no git checkout")
+        raise Unavoidable("this is no git checkout")
     assert lab.build is not None
     one, two, three = lab.hosts
     subprocess.run(["make", "-s", "-C", lab.build, "dist", "XZ_OPT=-0"], check=True, stdout=subprocess.DEVNULL)

@@ -10,7 +10,7 @@ from pathlib import Path
 import sanitizers
 from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
-from testing import Needs, NotHere, lab_test
+from testing import Needs, NotHere, Unavoidable, lab_test
 from witness import lives, wait_once_each
 
 TOPIC = "packages"
@@ -126,7 +126,7 @@ def dumps_the_key(cluster: Cluster, host: Host, raise_limit: bool) -> bool:
 @lab_test(tier="ci")
 def test_no_key_in_core_files(cluster: Cluster) -> None:
     if Path("/proc/sys/kernel/core_pattern").read_text().strip() != "core":
-        raise NotHere("this machine's kernel does not write core files to where a process is (core_pattern)")
+        raise Unavoidable("this machine's kernel does not write core files to where a process is (core_pattern)")
     if sanitizers.is_sanitized(cluster.build):
         raise NotHere("the sanitizers forbid core files by themselves")
     one = cluster.hosts[0]

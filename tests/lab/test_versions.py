@@ -19,7 +19,7 @@ from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from test_ledger import ledger, start_clients, stop_clients
 from test_pipes import begin, shell
-from testing import NotHere, lab_test
+from testing import Unavoidable, lab_test
 from witness import Life, lives, wait_once_each
 
 TOPIC = "upgrades"
@@ -40,7 +40,7 @@ def unpack(commit: str, tree: Path) -> None:
     git = ["git", "-c", f"safe.directory={TOP}", "-C", str(TOP)]
     known = subprocess.run([*git, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True)
     if known.returncode != 0 or not (TOP / ".git").exists():
-        raise NotHere(f"the older version is commit {commit}, which is not in the history of this checkout")
+        raise Unavoidable(f"the older version is commit {commit}, which is not in the history of this checkout")
     tree.mkdir(exist_ok=True)
     archive = subprocess.run([*git, "archive", commit], check=True, capture_output=True).stdout
     subprocess.run(["tar", "-x", "-C", str(tree)], input=archive, check=True)

@@ -29,7 +29,11 @@ TOPICS = ("applications", "automation", "compose", "consensus", "containers", "d
 
 class NotHere(Exception):
     """Raised by a test that cannot be run here: what it needs is missing, and is nothing of fleet's. The text says what. It
-    counts neither as passed nor as failed, and is told."""
+    counts neither as passed nor as failed, and is told. With run.py --require-all, the test fails."""
+
+
+class Unavoidable(NotHere):
+    """No package or download would help: the cause is the machine or the checkout. --require-all accepts that."""
 
 
 @dataclass(frozen=True)
