@@ -1,5 +1,5 @@
 # Builds fleet, and runs the unit tests, lint, the sanitizers and clang-tidy. This workflow has not run on GitHub Actions yet.
-# The lab needs privileges that these containers lack: .ci/run is the complete check.
+# The lab needs privileges that these containers lack, so no host, container or story runs here: .ci/run is the complete check.
 name: check
 
 on: [push, pull_request]
