@@ -14,6 +14,7 @@ TOP = Path(__file__).resolve().parents[1]
 STAGE = TOP / "build-site/source"
 INDEX = TOP / "docs/README.md"
 LOCAL_LINK = re.compile(r"(?<=\]\()[^):#\s]+(?=[)#])")
+ENTRIES_FOR_CONTENTS = 10
 
 
 def staged(source: Path) -> Path:
@@ -69,6 +70,14 @@ def on_config(config: dict[str, Any]) -> None:
     shutil.copyfile(TOP / "tools/site.css", STAGE / "site.css")
     config["docs_dir"] = str(STAGE)
     config["nav"] = navigation()
+
+
+def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
+    """A page of the reference lists its entries after its introduction."""
+    is_reference = page.file.src_path.startswith("docs/reference/")
+    if is_reference and len(re.findall(r"^##+ ", markdown, re.M)) >= ENTRIES_FOR_CONTENTS:
+        return markdown.replace("\n## ", "\n[TOC]\n\n## ", 1)
+    return markdown
 
 
 def on_page_content(html: str, **_: Any) -> str:
