@@ -162,28 +162,30 @@ static bool put_one(struct writer *w, const struct record *record, size_t size, 
 {
     size_t fitting = 0, chosen;
 
-    for (size_t i = 0; i < record->instance_count; i++)
+    for (size_t i = 0; i < record->ready_count; i++)
         fitting += has_address(&record->instances[i], size);
     if (fitting == 0)
         return true;
     chosen = random % fitting;
-    for (size_t i = 0; i < record->instance_count; i++)
+    for (size_t i = 0; i < record->ready_count; i++)
         if (has_address(&record->instances[i], size) && chosen-- == 0)
             return put_instance(w, &record->instances[i], size, false);
     return true;
 }
 
-/* In a circle that begins anywhere. */
+/* The listed instances: first the ready ones, in a circle that begins anywhere, and then the others. */
 static const struct record_instance *instance_at(const struct record *record, uint32_t random, size_t i)
 {
-    return &record->instances[(random % record->instance_count + i) % record->instance_count];
+    if (i >= record->ready_count)
+        return &record->instances[i];
+    return &record->instances[(random % record->ready_count + i) % record->ready_count];
 }
 
 static bool put_all(struct writer *w, const struct record *record, size_t size, uint32_t random)
 {
     bool fits = true;
 
-    for (size_t i = 0; i < record->instance_count && fits; i++)
+    for (size_t i = 0; i < record->listed_count && fits; i++)
         fits = put_instance(w, instance_at(record, random, i), size, true);
     return fits;
 }
@@ -192,28 +194,26 @@ static bool put_nearest(struct writer *w, const struct record *record, size_t si
 {
     bool fits = true;
 
-    for (size_t i = 0; i < 2 * record->instance_count && fits;
-         i++) { /* First round: those on this machine. */
-        const struct record_instance *instance = instance_at(record, random, i);
-
-        if (instance->here == (i < record->instance_count))
-            fits = put_instance(w, instance, size, true);
-    }
+    for (size_t i = 0; i < record->ready_count && fits; i++)
+        if (instance_at(record, random, i)->here)
+            fits = put_instance(w, instance_at(record, random, i), size, true);
+    for (size_t i = 0; i < record->listed_count && fits; i++)
+        if (i >= record->ready_count || !instance_at(record, random, i)->here)
+            fits = put_instance(w, instance_at(record, random, i), size, true);
     return fits;
 }
 
 static bool put_named(struct writer *w, const struct record *record, size_t size, const char *name)
 {
-    const size_t active_count = record->instance_count + record->leaving_count;
-    size_t end = active_count + record->starting_count;
+    size_t end = record->count;
     bool fits = true;
 
     for (size_t i = 0; i < end && fits; i++) {
         if (strcasecmp(record->instances[i].told->instance, name) != 0)
             continue;
         fits = put_instance(w, &record->instances[i], size, false);
-        if (i < active_count) /* Clients stay with the old copy until the new one is active. */
-            end = active_count;
+        if (i < record->active_count) /* Clients stay with the old copy until the new one is active. */
+            end = record->active_count;
     }
     return fits;
 }
@@ -252,7 +252,8 @@ static unsigned port_of(const struct record_instance *instance, const struct zon
     return 0;
 }
 
-/* '*ret_target' gets the offset of the target's name. */
+/* '*ret_target' gets the offset of the target's name. An instance that is not ready is a last resort: by its
+ * priority for the clients of RFC 2782, and by its weight for HAProxy, which ignores priorities. */
 static bool put_srv(struct writer *w, const struct zone *zone, const struct record_instance *instance,
                     unsigned port, size_t *ret_target)
 {
@@ -261,8 +262,8 @@ static bool put_srv(struct writer *w, const struct zone *zone, const struct reco
     if (!has_room(w, RR_SIZE + data_size))
         return false;
     put_head(w, NS_HFIXEDSZ, ns_t_srv, 0, data_size);
-    put16(w, 0); /* All have the same priority, and the same weight. */
-    put16(w, 1);
+    put16(w, instance->told->is_unready ? 1 : 0); /* The priority; the lowest one is preferred. */
+    put16(w, instance->told->is_unready ? 0 : 1); /* The weight. */
     put16(w, port);
     *ret_target = w->size;
     put(w, instance->target, instance->target_size); /* Never a pointer: RFC 2782. */
@@ -278,14 +279,14 @@ static bool put_ports(struct writer *w, const struct zone *zone, const struct zo
 {
     size_t first = w->size, target = 0;
 
-    for (size_t i = 0; i < record->instance_count; i++) {
+    for (size_t i = 0; i < record->listed_count; i++) {
         const struct record_instance *instance = instance_at(record, random, i);
         unsigned port = instance->target != NULL ? port_of(instance, name) : 0;
 
         if (port > 0 && !put_srv(w, zone, instance, port, &target))
             return false;
     }
-    for (size_t i = 0, at = first; i < record->instance_count; i++) {
+    for (size_t i = 0, at = first; i < record->listed_count; i++) {
         const struct record_instance *instance = instance_at(record, random, i);
 
         if (instance->target == NULL || port_of(instance, name) == 0)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/numbering.h"
 #include "base/str.h"
 #include "dns/zone.h"
 #include "protocol/decode.h"
@@ -50,7 +51,7 @@ static void name_target(struct record_instance *instance, const char *service, b
 
 static void name_targets(struct record *record)
 {
-    const size_t count = record->instance_count + record->leaving_count;
+    const size_t count = record->active_count;
     _cleanup_(freep) struct record_instance **sorted = xcalloc(count + 1, sizeof *sorted);
 
     for (size_t i = 0; i < count; i++)
@@ -62,30 +63,22 @@ static void name_targets(struct record *record)
                         (i + 1 == count || compare_names(&sorted[i], &sorted[i + 1]) != 0));
 }
 
-static int compare_addresses(const void *a, const void *b)
-{
-    const struct record_address *const *x = a, *const *y = b;
-
-    if ((*x)->size != (*y)->size)
-        return (*x)->size < (*y)->size ? -1 : 1;
-    return memcmp((*x)->bytes, (*y)->bytes, (*x)->size);
-}
-
-/* A list must not have the same address twice (RFC 2181), and a machine can have many instances. */
+/* A list must not have the same address twice (RFC 2181), and a machine can have many instances. The first
+ * instance keeps the address, so that the machine is as early in a list as its best instance. */
 static void mark_repeated(struct record *record)
 {
-    _cleanup_(freep) struct record_address **sorted = NULL;
-    size_t count = 0, capacity = 0;
+    _cleanup_(numbering_done) struct numbering seen = {0};
 
-    for (size_t i = 0; i < record->instance_count; i++)
+    for (size_t i = 0; i < record->listed_count; i++)
         for (size_t j = 0; j < record->instances[i].address_count; j++) {
-            GROW(sorted, capacity, count + 1);
-            sorted[count++] = &record->instances[i].addresses[j];
+            struct record_address *address = &record->instances[i].addresses[j];
+            const uint32_t known = seen.count;
+            char text[INET6_ADDRSTRLEN];
+
+            inet_ntop(address->size == sizeof(struct in_addr) ? AF_INET : AF_INET6, address->bytes, text,
+                      sizeof text);
+            address->repeated = numbering_intern(&seen, text) <= known;
         }
-    if (count > 0)
-        qsort(sorted, count, sizeof *sorted, compare_addresses);
-    for (size_t i = 1; i < count; i++)
-        sorted[i]->repeated = compare_addresses(&sorted[i - 1], &sorted[i]) == 0;
 }
 
 static void add_instance(struct record_instance *instance, const Fleet__ServiceInstance *told,
@@ -104,21 +97,26 @@ static void add_instance(struct record_instance *instance, const Fleet__ServiceI
 
 struct record *record_new(const Fleet__ServiceRecord *told, const char *machine_id)
 {
-    const size_t active_count = told->n_instances + told->n_leaving;
     struct record *record = NEW0(struct record);
 
     record->told = decode_copy(told);
+    told = record->told; /* The instances point into it. */
     record->address = read_address(told->address);
-    record->instance_count = told->n_instances;
-    record->leaving_count = told->n_leaving;
-    record->starting_count = told->n_starting;
-    record->instances = xcalloc(active_count + told->n_starting + 1, sizeof *record->instances);
+    record->instances =
+        xcalloc(told->n_instances + told->n_leaving + told->n_starting + 1, sizeof *record->instances);
     for (size_t i = 0; i < told->n_instances; i++)
-        add_instance(&record->instances[i], record->told->instances[i], machine_id);
+        add_instance(&record->instances[record->count++], told->instances[i], machine_id);
+    record->ready_count = record->count;
     for (size_t i = 0; i < told->n_leaving; i++)
-        add_instance(&record->instances[told->n_instances + i], record->told->leaving[i], machine_id);
+        if (told->leaving[i]->is_unready)
+            add_instance(&record->instances[record->count++], told->leaving[i], machine_id);
+    record->listed_count = record->count;
+    for (size_t i = 0; i < told->n_leaving; i++)
+        if (!told->leaving[i]->is_unready)
+            add_instance(&record->instances[record->count++], told->leaving[i], machine_id);
+    record->active_count = record->count;
     for (size_t i = 0; i < told->n_starting; i++)
-        add_instance(&record->instances[active_count + i], record->told->starting[i], machine_id);
+        add_instance(&record->instances[record->count++], told->starting[i], machine_id);
     name_targets(record);
     mark_repeated(record);
     return record;
@@ -128,7 +126,7 @@ void record_free(struct record *record)
 {
     if (record == NULL)
         return;
-    for (size_t i = 0; i < record->instance_count + record->leaving_count + record->starting_count; i++) {
+    for (size_t i = 0; i < record->count; i++) {
         free(record->instances[i].addresses);
         free(record->instances[i].target);
     }

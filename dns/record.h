@@ -29,10 +29,12 @@ struct record_instance {
 struct record {
     Fleet__ServiceRecord *told;
     struct record_address address; /* The service address. */
+    /* In four groups, each of which ends at one of the counts below. Their own names find all of them. */
     struct record_instance *instances;
-    size_t instance_count;
-    size_t leaving_count;  /* Further ones behind them, which only their own names find. */
-    size_t starting_count; /* Behind those: their own names find them if no active one has the name. */
+    size_t ready_count;  /* The service's name leads to these. */
+    size_t listed_count; /* The lists of all instances add those that do not serve. */
+    size_t active_count; /* Those that are about to leave their machines follow. */
+    size_t count;        /* The last ones are starting. They count only if no active one has their name. */
 };
 
 /* 'told' is copied. 'machine_id' is this machine's. */

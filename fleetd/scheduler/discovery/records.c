@@ -34,6 +34,16 @@ enum presence {
     PRESENT,
 };
 
+/* The presence that an instance would have if it passed its probe. */
+static enum presence presence_without_probe(enum presence presence)
+{
+    switch (presence) {
+    case LEAVING_NOT_SERVING: return LEAVING;
+    case NOT_SERVING: return PRESENT;
+    default: return presence;
+    }
+}
+
 /* A container that is not in the index runs where its pod does. */
 static bool is_presumed(const struct scheduler *scheduler, const struct host *host,
                         const struct registry_unit *unit)
@@ -174,7 +184,8 @@ struct place {
 struct place_list {
     struct place *items;
     size_t count, capacity;
-    enum presence best; /* Clients get the instances that have it. */
+    enum presence best;        /* Clients get the instances that have it. */
+    enum presence best_listed; /* The same without probes, for the lists of all instances. */
 };
 
 static bool announces(const struct service_rules *rules, const char *unit, const struct service *service)
@@ -225,6 +236,8 @@ static void add_place(const struct scheduler *scheduler, const struct service *s
     list->items[list->count++] = place;
     if (place.presence > list->best)
         list->best = place.presence;
+    if (presence_without_probe(place.presence) > list->best_listed)
+        list->best_listed = presence_without_probe(place.presence);
 }
 
 static bool is_everywhere(const struct registry_unit *unit)
@@ -505,15 +518,17 @@ static void fill_service(const struct scheduler *scheduler, const struct service
     record->instances = xcalloc(list.count, sizeof *record->instances);
     record->leaving = xcalloc(list.count, sizeof *record->leaving);
     for (size_t i = 0; i < list.count && bytes < RECORD_BYTES_MAX; i++) {
+        const enum presence presence = list.items[i].presence;
         Fleet__ServiceInstance *instance;
 
-        if (list.items[i].presence == STARTING)
+        if (presence == STARTING)
             continue;
         instance = new_unit_instance(scheduler, service->name, &list.items[i]);
+        instance->is_unready = presence != list.best && presence_without_probe(presence) == list.best_listed;
         if (address != NULL)
             set_groups(&groups, instance);
         bytes += fleet__service_instance__get_packed_size(instance);
-        if (list.items[i].presence == list.best)
+        if (presence == list.best)
             record->instances[record->n_instances++] = instance;
         else
             record->leaving[record->n_leaving++] = instance;

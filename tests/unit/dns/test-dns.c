@@ -89,6 +89,16 @@ static struct record *make_record(const char *name)
         record.n_instances = 1;
         record.starting = &list[1];
         record.n_starting = 2;
+    } else if (streq(name, "unready")) { /* 1 and 3 serve, 4 leaves, and 2 and 5 do not serve. */
+        add_instance(&record, &instances[0], "1", "a", "node1", one, 1);
+        add_instance(&record, &instances[1], "3", "c", "node3", three, 1);
+        add_instance(&record, &instances[2], "4", "d", "node4", four, 1);
+        add_instance(&record, &instances[3], "2", HERE, "node2", two, 1);
+        add_instance(&record, &instances[4], "5", "a", "node1", one, 1);
+        instances[3].is_unready = instances[4].is_unready = true;
+        record.n_instances = 2;
+        record.leaving = &list[2];
+        record.n_leaving = 3;
     } else if (streq(name, "stopped")) {
         record.address = "10.96.0.8";
     } else if (streq(name, "virtual")) {
@@ -167,6 +177,9 @@ static char *describe(const uint8_t *packet, size_t size)
             } else if (ns_rr_type(rr) == ns_t_srv) {
                 assert_true(dn_expand(packet, packet + size, ns_rr_rdata(rr) + 6, name, sizeof name) > 0);
                 strbuf_addf(&text, " %s:%u", name, ns_get16(ns_rr_rdata(rr) + 4));
+                if (ns_get16(ns_rr_rdata(rr)) != 0 || ns_get16(ns_rr_rdata(rr) + 2) != 1)
+                    strbuf_addf(&text, "(priority %u, weight %u)", ns_get16(ns_rr_rdata(rr)),
+                                ns_get16(ns_rr_rdata(rr) + 2));
             } else {
                 if (i == 2)
                     strbuf_addf(&text, " %s=", ns_rr_name(rr));
@@ -238,6 +251,13 @@ static void test_names(void **state)
         {"2.peer.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
         {"peer.fleet.internal", ns_t_a, 1, "NOERROR 10.0.0.1"},
         {"all.peer.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
+        /* A probe takes away no name. Only the service's own one avoids an instance that does not serve. */
+        {"unready.fleet.internal", ns_t_a, 2, "NOERROR 10.0.0.1"},
+        {"unready.fleet.internal", ns_t_a, 3, "NOERROR 10.0.0.3"},
+        {"all.unready.fleet.internal", ns_t_a, 1, "NOERROR 10.0.0.3 10.0.0.1 10.0.0.2"},
+        {"nearest.unready.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1 10.0.0.3 10.0.0.2"},
+        {"2.unready.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
+        {"4.unready.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.4"},
         /* What exists has an empty answer, and not "no such name". */
         {"all.stopped.fleet.internal", ns_t_a, 0, "NOERROR | SOA fleet.internal 1"},
         {"_http._tcp.stopped.fleet.internal", ns_t_srv, 0, "NOERROR | SOA fleet.internal 1"},
@@ -286,6 +306,12 @@ static void test_ports(void **state)
     expect("_http._tcp.mixed.fleet.internal", ns_t_srv, 0,
            "NOERROR node1.machine.fleet.internal:8080 2.mixed.fleet.internal:8080 |"
            " node1.machine.fleet.internal=10.0.0.1 2.mixed.fleet.internal=10.0.0.2");
+    expect("_http._tcp.unready.fleet.internal", ns_t_srv, 0,
+           "NOERROR 1.unready.fleet.internal:8080 3.unready.fleet.internal:8080"
+           " 2.unready.fleet.internal:8080(priority 1, weight 0)"
+           " 5.unready.fleet.internal:8080(priority 1, weight 0) |"
+           " 1.unready.fleet.internal=10.0.0.1 3.unready.fleet.internal=10.0.0.3"
+           " 2.unready.fleet.internal=10.0.0.2 5.unready.fleet.internal=10.0.0.1");
     expect("_http._udp.web.fleet.internal", ns_t_srv, 0, "NOERROR | SOA fleet.internal 1");
     expect("_http._tcp.web.fleet.internal", ns_t_a, 0, "NOERROR | SOA fleet.internal 1");
 }

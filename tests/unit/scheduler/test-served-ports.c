@@ -100,7 +100,7 @@ static void the_rollout_pauses_and_continues_under_a_new_leader(void **state)
     update_to_deaf_revision(&w, true, SECOND PORTS);
     watches(&w, "c", "web");
     advance(&w, 85000);
-    assert_string_equal(knows(&w, "c", "web"), "b c (a)");
+    assert_string_equal(knows(&w, "c", "web"), "b c (a unready)");
     assert_int_equal(newest(&w)->state, ROLLOUT_RUNNING);
     advance(&w, 10000);
     assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
@@ -262,6 +262,43 @@ static void a_leaving_copy_is_last_among_those_that_do_not_serve(void **state)
     world_done(&w);
 }
 
+/* Replicas that wait for each other need the list of all instances before they serve. */
+static void only_a_probe_makes_a_copy_unready(void **state)
+{
+    static const struct {
+        bool a_serves, a_leaves, b_serves, b_leaves;
+        const char *record;
+    } rows[] = {
+        {true, false, true, false, "a b"},
+        {false, false, false, false, "a b"},
+        {false, false, true, false, "b (a unready)"},
+        {false, false, true, true, "b (a unready)"},
+        {true, true, true, false, "b (a)"},
+        {false, true, true, false, "b (a)"},
+        {false, true, true, true, "b (a unready)"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct world w;
+
+        begin(&w);
+        user_submits(&w, ONE, ON_A PORTS, LAUNCHED);
+        user_submits(&w, "web@2.service", ON_B PORTS, LAUNCHED);
+        serves(&w, ONE, true);
+        serves(&w, "web@2.service", true);
+        serves(&w, ONE, rows[i].a_serves);
+        serves(&w, "web@2.service", rows[i].b_serves);
+        watches(&w, "c", "web");
+        if (rows[i].a_leaves)
+            becomes(&w, "a", DRAINING);
+        if (rows[i].b_leaves)
+            becomes(&w, "b", DRAINING);
+        advance(&w, 500);
+        assert_string_equal(knows(&w, "c", "web"), rows[i].record);
+        world_done(&w);
+    }
+}
+
 #define APP          "app.service"
 #define BESIDE(unit) "[X-Fleet]\nUpdateWatchSec=1\nMachineOf=" unit "\n"
 
@@ -363,6 +400,7 @@ int main(void)
         cmocka_unit_test(ports_are_recorded_when_an_upgrade_ends),
         cmocka_unit_test(a_port_that_the_predecessor_has_closed_delays_nothing),
         cmocka_unit_test(a_renamed_unit_must_serve_its_ports),
+        cmocka_unit_test(only_a_probe_makes_a_copy_unready),
         cmocka_unit_test(a_leaving_copy_is_last_among_those_that_do_not_serve),
         cmocka_unit_test(co_located_rollouts_continue_together),
         cmocka_unit_test(a_container_must_serve_the_port_of_its_pod),

@@ -409,7 +409,8 @@ static void do_shutdown_ready(struct world *w, const struct effect *effect)
 static size_t add_machines(struct strbuf *text, Fleet__ServiceInstance *const *instances, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        strbuf_addf(text, "%s%.1s", i > 0 ? " " : "", instances[i]->machine_id);
+        strbuf_addf(text, "%s%.1s%s", i > 0 ? " " : "", instances[i]->machine_id,
+                    instances[i]->is_unready ? " unready" : "");
     return count;
 }
 
