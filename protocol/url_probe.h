@@ -3,8 +3,11 @@
  * the response, or one of the numbers below. */
 #pragma once
 
-#define URL_PROBE_MS       10000u /* A proxy tries to reach an instance for some seconds. */
-#define URL_PROBE_REPLY_MS (URL_PROBE_MS + 5000u)
+#include <stdint.h>
+
+#define URL_PROBE_MS       10000u /* The least wait. A proxy tries to reach an instance for some seconds. */
+#define URL_PROBE_MAX_MS   60000u /* As long as the add-on's proxy lets a visitor wait. */
+#define URL_PROBE_REPLY_MS 5000u  /* Beyond the wait, for the host's reply. */
 
 /* A proxy may let this source pass PublishAllow=. Only a process of the host can use it. */
 #define URL_PROBE_SOURCE "127.70.76.84"
@@ -13,3 +16,11 @@
 #define URL_PROBE_TIMED_OUT 1u
 
 #define URL_PROBE_TOO_OLD "that requires fleet 3.2.0 or newer on all machines"
+
+/* How long a host waits for the response if it is asked to wait this long. */
+static inline uint64_t url_probe_wait_ms(uint64_t asked_ms)
+{
+    if (asked_ms < URL_PROBE_MS)
+        return URL_PROBE_MS;
+    return asked_ms < URL_PROBE_MAX_MS ? asked_ms : URL_PROBE_MAX_MS;
+}

@@ -72,6 +72,7 @@ units_libunits_a_SOURCES = \
 	units/state.c units/state.h \
 	units/systemd_option.c units/systemd_option.h \
 	units/text.c units/text.h \
+	units/time_to_serve.c units/time_to_serve.h \
 	units/timer.c units/timer.h \
 	units/update_policy.c units/update_policy.h \
 	units/warnings.c units/warnings.h \

@@ -184,33 +184,41 @@ static bool is_timeout(const struct unit_option *option, const char *name)
             streq(option->section, "Mount") || streq(option->section, "Swap"));
 }
 
-/* The last option counts, and an empty one means the default (systemd.service(5)). */
-static const char *find_timeout(const struct unit_file *file, const char *name)
+/* The last option counts (systemd.service(5)). NULL: there is none. */
+static const struct unit_option *find_timeout(const struct unit_file *file, const char *name)
 {
     for (size_t i = file->count; i-- > 0;)
         if (is_timeout(&file->options[i], name))
-            return file->options[i].value;
-    return "";
+            return &file->options[i];
+    return NULL;
 }
 
-static uint64_t read_start_timeout(const struct unit_file *file)
+/* TimeoutSec= is mostly written for the stop, and systemd waits for no port. So it shortens nothing here. */
+static struct time_to_serve read_time_to_serve(const struct unit_file *file)
 {
-    const char *text = find_timeout(file, "TimeoutStartSec");
+    const struct unit_option *option = find_timeout(file, "TimeoutStartSec");
+    const struct time_to_serve usual = {.ms = TIME_TO_SERVE_DEFAULT_MS};
     uint64_t ms = 0;
 
-    if (!streq(text, "infinity") && (text[0] == '\0' || duration_parse(text, &ms, NULL) < 0))
-        return REQUIREMENTS_START_DEFAULT_MS;
-    return ms == 0 || ms > REQUIREMENTS_START_MAX_MS ? REQUIREMENTS_START_MAX_MS : ms;
+    if (option == NULL || option->value[0] == '\0')
+        return usual;
+    if (!streq(option->value, "infinity") && duration_parse(option->value, &ms, NULL) < 0)
+        return usual;
+    if (ms == 0)
+        return (struct time_to_serve){.ms = TIME_TO_SERVE_MAX_MS, .is_unlimited = true};
+    if (ms < usual.ms && streq(option->name, "TimeoutSec"))
+        return usual;
+    return (struct time_to_serve){.ms = ms < TIME_TO_SERVE_MAX_MS ? ms : TIME_TO_SERVE_MAX_MS};
 }
 
 /* Reads how long the unit may take to stop. */
 static void read_stop_timeout(struct requirements *r, const struct unit_file *file)
 {
-    const char *text;
+    const struct unit_option *option = find_timeout(file, "TimeoutStopSec");
+    const char *text = option != NULL ? option->value : ""; /* An empty one means the default. */
 
     if (r->stop_ms == 0)
         return;
-    text = find_timeout(file, "TimeoutStopSec");
     if (text[0] == '\0' && r->quadlet != NULL)
         r->stop_ms = quadlet_stop_ms(file);
     if (text[0] == '\0')
@@ -262,7 +270,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
             read_option(&rd, option->value);
     imply_lease(rd.r, file);
     publish_add_redirects(&rd.r->publish);
-    rd.r->start_ms = read_start_timeout(file);
+    rd.r->time_to_serve = read_time_to_serve(file);
     read_stop_timeout(rd.r, file);
     reservation_read_limits(&rd.r->reservation, file);
     health_read_service(&rd.r->health, file);

@@ -33,6 +33,7 @@
 #include "units/quadlet/quadlet.h"
 #include "units/reservation.h"
 #include "units/service.h"
+#include "units/time_to_serve.h"
 #include "units/update_policy.h"
 
 #define REQUIREMENTS_SIZE_MAX   (32 * 1024) /* The bytes of all values together. */
@@ -40,9 +41,6 @@
 #define FAILURE_BURST_MAX       32          /* FailureLimitBurst= */
 #define FAILURE_INTERVAL_MAX_MS (24u * 3600 * 1000)
 #define REPLICAS_MAX            1000
-
-#define REQUIREMENTS_START_DEFAULT_MS 90000u /* DefaultTimeoutStartSec= in systemd-system.conf(5). */
-#define REQUIREMENTS_START_MAX_MS     (24u * 3600 * 1000)
 
 /* For units with OnDisconnect=stop. */
 #define REQUIREMENTS_STOP_DEFAULT_MS 10000
@@ -90,10 +88,10 @@ struct requirements {
     uint64_t failure_interval_ms; /* The time within which they count; 0: the cluster's setting applies. */
     uint64_t stop_ms;             /* With OnDisconnect=stop: how long the unit may take to stop, never 0. With
                                      OnDisconnect=keep: 0. */
-    uint64_t start_ms;            /* TimeoutStartSec=: how long an active copy may take to serve its ports. */
-    uint64_t reboot_delay_ms;     /* RebootDelaySec= */
-    bool override_host_unit;      /* The unit may replace a host's own unit of the same name. */
-    bool has_replicas;            /* Of a template: Replicas= is set. */
+    struct time_to_serve time_to_serve;
+    uint64_t reboot_delay_ms; /* RebootDelaySec= */
+    bool override_host_unit;  /* The unit may replace a host's own unit of the same name. */
+    bool has_replicas;        /* Of a template: Replicas= is set. */
     unsigned replicas;
     struct update_policy update;
     struct strlist released_by; /* The clients that may release the container (quadlet/release.h). */

@@ -217,7 +217,8 @@ paths:
                 description: >-
                   The URLs that have passed a probe with an earlier revision or another unit, but not with this revision. It is empty
                   while the unit is not to run. Since feature level 14.
-              startTimeoutMs: {type: integer, description: The unit's TimeoutStartSec=. Since feature level 14.}
+              startTimeoutMs: {type: integer, description: How long a new copy may take to serve. Since feature level 14.}
+              startUnlimited: {type: boolean, description: The unit's start has no timeout. Since 3.3.0.}
               lostProxies:
                 type: string
                 description: If the unit has PublishPassword= or PublishAllow=, the lost machines whose proxies may lack these rules.
@@ -229,6 +230,11 @@ paths:
       x-role: operator
       x-retries: true
       x-releaser: true
+      parameters:
+        - name: waitMs
+          in: query
+          schema: {type: integer, default: 10000}
+          description: How long the host waits for the response; from 10000 to 60000. Since 3.3.0.
       requestBody:
         schema:
           type: object
@@ -531,6 +537,8 @@ components:
             It is "served" for a status below 500, but "open" if the proxy has not asked for the URL's PublishPassword=. It is
             "unknown" if no request can be sent at the moment, and "skipped" if another attempt would not help.
         reason: {type: string}
+        status: {type: integer, description: 'With "failed", the status of the response, if there is one. Since 3.3.0.'}
+        timedOut: {type: boolean, description: 'With "failed": there was no response within waitMs. Since 3.3.0.'}
 
     DeliveryState:
       type: string

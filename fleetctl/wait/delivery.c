@@ -91,7 +91,7 @@ struct site {
     struct ctl *ctl;
     const char *unit;
     const json_t *answer; /* Of GET /urls/NAME. */
-    uint64_t begin_ms;
+    uint64_t begin_ms;    /* Of its time to serve. A slow page takes none of that from the next URL. */
     bool must_serve;
 };
 
@@ -133,26 +133,41 @@ static char *way_back(const struct site *site, const json_t *expected)
                       : xasprintf("fleetctl rollback %s", site->unit);
 }
 
+/* A URL that is expected to serve gets the unit's time to serve. */
+static struct url_patience patience_for(const struct site *site, const json_t *item, bool is_expected)
+{
+    const struct time_to_serve time = {
+        .ms = (uint64_t)ctl_api_number(site->answer, "startTimeoutMs"),
+        .is_unlimited = json_is_true(json_object_get(site->answer, "startUnlimited")),
+    };
+    uint64_t ms = 0;
+
+    if (is_expected)
+        ms = time.ms;
+    else if (has_state(item, "active"))
+        ms = BRIEF_MS;
+    return (struct url_patience){MIN(site->begin_ms + ms, wait_deadline_ms(site->ctl, ms)), time};
+}
+
 /* A failure changes the exit status only if the URL must serve, or has served before this revision, and never
- * with it. Then its program gets TimeoutStartSec= to warm up. */
-static int probe_url(const struct site *site, const json_t *item)
+ * with it. */
+static int probe_url(struct site *site, const json_t *item)
 {
     const json_t *expected =
         ctl_api_find(json_object_get(site->answer, "expected"), "url", ctl_api_text(item, "url"));
     const bool is_expected = expected != NULL || site->must_serve;
-    const uint64_t patience_ms = is_expected ? (uint64_t)ctl_api_number(site->answer, "startTimeoutMs")
-                                 : has_state(item, "active") ? BRIEF_MS
-                                                             : 0;
-    const uint64_t deadline_ms = MIN(site->begin_ms + patience_ms, wait_deadline_ms(site->ctl, patience_ms));
+    const struct url_patience patience = patience_for(site, item, is_expected);
     const char *url = ctl_api_text(item, "url"), *result, *reason;
     _cleanup_(json_decrefp) json_t *probe = NULL;
     struct err err = {0};
-    const int r = url_probe_until(site->ctl, site->unit, url, deadline_ms, &probe, &err);
+    const int r = url_probe_until(site->ctl, site->unit, url, &patience, &probe, &err);
 
     if (r == -EINTR)
         return fail_wait(&err, r, url);
     result = r < 0 ? "unknown" : ctl_api_text(probe, "result");
     reason = r < 0 ? err_text(&err, r) : ctl_api_text(probe, "reason");
+    if (streq(result, "served"))
+        site->begin_ms = now_ms();
     if (streq(result, "open")) {
         print_error("%s is open to all: %s", url, reason);
         return fail_url(site, reason, CTL_EXIT_FAILED);
@@ -177,7 +192,7 @@ static int probe_url(const struct site *site, const json_t *item)
     return CTL_EXIT_DONE;
 }
 
-static int check_url(const struct site *site, const json_t *item)
+static int check_url(struct site *site, const json_t *item)
 {
     const char *url = ctl_api_text(item, "url"), *reason = ctl_api_text(item, "reason");
     const bool is_routed = has_state(item, "active") || has_state(item, "unserved"),
@@ -212,7 +227,7 @@ int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units, bool 
         _cleanup_(json_decrefp) json_t *answer = NULL;
         struct err err = {0};
         const int r = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer, &err);
-        const struct site site = {ctl, units->items[i], answer, now_ms(), must_serve};
+        struct site site = {ctl, units->items[i], answer, now_ms(), must_serve};
 
         if (r == -ENOENT) /* The leader is too old for URLs, or the unit is gone. */
             continue;

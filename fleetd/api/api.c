@@ -173,6 +173,7 @@ static void request_route(struct api_request *request, const Fleet__ApiRequest *
     request->method = api_route(message->path, message->method, &name, &status, &no_route);
     request->name = xstrdup(name);
     request->grant = api_route_grant(message->path, message->method);
+    request->work_ms = api_route_work_ms(message->path, message->method);
     request->screen = api_is_releaser(request) ? api_screen_for_releaser : NULL;
     request->stale = request->method != NULL && api_asks_stale(request->method, message);
     permitted = api_admit(request, api_role_needed(message->path, message->method, &request->caller),

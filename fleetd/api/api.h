@@ -123,6 +123,13 @@ enum pki_role api_host_role(const struct registry *registry, const struct store_
 /* Whether a request that changes the credential is under way. */
 bool api_changes_credential(const struct api *api, const char *name);
 
+/* The ordinary deadline of a change leaves this time for a query to a host. */
+#define API_BRIEF_WORK_MS 5000u
+
+/* How long the leader may wait for a host during this change; 0: at most API_BRIEF_WORK_MS. The request's
+ * deadline is later by this time. */
+uint64_t api_route_work_ms(const char *path, const char *method);
+
 /* Whether the request has a deadline of its own, which may be far away. */
 bool api_request_lasts(const Fleet__ApiRequest *request);
 

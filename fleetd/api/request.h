@@ -104,6 +104,7 @@ struct api_request {
     uint64_t handle;
     const struct api_method *method;
     enum api_grant grant;
+    uint64_t work_ms;     /* See api_route_work_ms(). */
     char *name;           /* The last element of an item's path, or NULL. */
     struct strlist query; /* Key, value, key, value... */
     bool stale;           /* Answer from this host's registry, without a barrier. */

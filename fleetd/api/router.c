@@ -25,7 +25,6 @@
 #include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
-#include "protocol/move_task.h"
 #include "raftstore/registry/registry.h"
 
 #define JSON_TYPE "application/json"
@@ -33,6 +32,8 @@
 
 /* The time in which a request that a leader has refused is tried again: long enough for an election. */
 #define REFUSED_MS 4000u
+
+_Static_assert(API_BRIEF_WORK_MS < ROUTER_CHANGE_MS, "the leader responds before the deadline");
 
 /* A request waits while this many bytes are queued for the leader. More than CONN_QUEUE_MAX would end the
  * session. */
@@ -329,8 +330,7 @@ static struct pending *pending_new(struct router *router, struct http_request *r
     pending->uncertain = id->is_retry && pending->message.request_id.len > 0;
     pending->version = id->since_version;
     pending->lasting = api_request_lasts(&pending->message);
-    pending->extra_ms =
-        streq(request->method, "POST") && str_has_suffix(request->path, "/v1/moves") ? MOVE_CHECKS_MS : 0;
+    pending->extra_ms = api_route_work_ms(request->path, request->method);
     pending->once = api_request_is_order(&pending->message);
     pending->arrived_ms = uv_now(router->loop);
     pending->deadline_ms = pending->arrived_ms + time_for(request);

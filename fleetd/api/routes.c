@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "protocol/move_task.h"
+#include "protocol/url_probe.h"
 
 #define METHODS_MAX 3
 
@@ -18,6 +20,7 @@ struct route {
     struct api_method methods[METHODS_MAX];
     bool schedulers;      /* The role "scheduler" may use it, too. */
     enum api_grant grant; /* Only for its first method. */
+    uint64_t work_ms; /* How long its change may wait for a host, if that is more than API_BRIEF_WORK_MS. */
     /* The first fleet's response to other methods, if it differs from that of refuse_method(). */
     struct {
         unsigned status;
@@ -174,7 +177,8 @@ static const struct route routes[] = {
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_clean_begin, api_clean_ask, SCOPE_NONE}}},
     {"moves", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_moves_get, SCOPE_NONE},
-                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_moves_post, NULL, SCOPE_NONE}}},
+                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_moves_post, NULL, SCOPE_NONE}},
+     .work_ms = MOVE_CHECKS_MS},
     {"clean-moved", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_clean_moved_begin, api_clean_moved_ask,
                   SCOPE_NONE}}},
@@ -202,7 +206,8 @@ static const struct route routes[] = {
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_services_get, SCOPE_NONE}}},
     {"urls", ITEM,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_urls_get, SCOPE_ITEM},
-                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_urls_post, NULL, SCOPE_ITEM}}},
+                 {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_urls_post, NULL, SCOPE_ITEM}},
+     .work_ms = URL_PROBE_MAX_MS + URL_PROBE_REPLY_MS},
     {"settings", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_settings_get, SCOPE_NONE},
                  {"PATCH", PKI_ROLE_ADMIN, API_CHANGE, api_settings_patch, NULL, SCOPE_NONE}}},
@@ -319,6 +324,15 @@ enum api_grant api_route_grant(const char *path, const char *method_name)
     const struct route *route = rest != NULL ? find_route(rest, &name) : NULL;
 
     return route != NULL && streq(route->methods[0].name, method_name) ? route->grant : GRANT_NONE;
+}
+
+uint64_t api_route_work_ms(const char *path, const char *method_name)
+{
+    const char *rest = below_prefix(path), *name;
+    const struct route *route = rest != NULL ? find_route(rest, &name) : NULL;
+    const struct api_method *method = route != NULL ? find_method(route, method_name) : NULL;
+
+    return method != NULL && method->kind == API_CHANGE ? route->work_ms : 0;
 }
 
 enum pki_role api_role_needed(const char *path, const char *method_name, const struct access_caller *caller)

@@ -404,7 +404,7 @@ static enum prepare_result await_ports(struct preparation *p, struct surge *surg
         return PREPARE_DONE;
     serving_add_surge(p->agent, surge->helper->name, &surge->inspection);
     surge->up_ms = surge->up_ms ?: now_ms;
-    if (now_ms - surge->up_ms >= p->requirements->start_ms && fault[0] != '\0' &&
+    if (now_ms - surge->up_ms >= p->requirements->time_to_serve.ms && fault[0] != '\0' &&
         surge->late != p->assignment->generation) {
         surge->late = p->assignment->generation;
         agent_unit_mark_unreported(p->agent, surge->unit);

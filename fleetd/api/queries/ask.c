@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -32,6 +33,15 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     ask.done(reply, why, ask.data);
 }
 
+/* A query ends before its request does. Otherwise the client's host would blame the leader for a slow host.
+ */
+static uint64_t limit_timeout(const struct api_request *request, uint64_t timeout_ms)
+{
+    if (request->method->kind == API_WAIT || request->method->kind == API_ORDER)
+        return timeout_ms;
+    return MIN(timeout_ms, request->work_ms ?: API_BRIEF_WORK_MS);
+}
+
 int api_ask(struct api_request *request, const char *machine_id, Fleet__HostRequest *query,
             uint64_t timeout_ms, api_host_done *done, void *data, struct api_ask **ret, struct err *err)
 {
@@ -42,7 +52,8 @@ int api_ask(struct api_request *request, const char *machine_id, Fleet__HostRequ
     *ask = (struct api_ask){.api = api, .done = done, .data = data};
     r = quota_take(&api->quota, QUOTA_HOST_QUERIES, machine_id, &request->client, 1, &ask->claim, err);
     if (r >= 0)
-        ask->id = api->backend.ask(machine_id, query, timeout_ms, on_reply, ask, err, api->data);
+        ask->id = api->backend.ask(machine_id, query, limit_timeout(request, timeout_ms), on_reply, ask, err,
+                                   api->data);
     if (ask->id == 0) {
         ask_free(ask);
         return r < 0 ? r : -EIO;

@@ -18,7 +18,8 @@ struct url_probe {
     struct api_request *request;
     struct api_ask *ask;
     char *unit, *url, *proxy, *hostname;
-    char *hash; /* See responding_hash(). */
+    char *hash;        /* See responding_hash(). */
+    uint64_t asked_ms; /* When the host was asked. */
     bool has_password, is_recorded;
 };
 
@@ -36,13 +37,18 @@ static void url_probe_free(void *data)
 }
 
 /* Takes over 'reason'. */
-static int answer(struct api_request *request, const char *result, char *reason)
+static json_t *describe(const char *result, char *reason)
 {
     json_t *json = json_pack("{s:s}", "result", result);
 
     http_json_set_text(json, "reason", reason);
     free(reason);
-    return api_answer_json(request, json);
+    return json;
+}
+
+static int answer(struct api_request *request, const char *result, char *reason)
+{
+    return api_answer_json(request, describe(result, reason));
 }
 
 static int answer_served(struct api_request *request, struct err *err)
@@ -65,6 +71,12 @@ static int record(const struct url_probe *probe)
     return api_propose(probe->request, &command.base, answer_served);
 }
 
+/* It is measured, because an older host does not wait as long as it was asked to. */
+static unsigned waited_s(const struct url_probe *probe)
+{
+    return (unsigned)((api_now_ms(probe->request->api) - probe->asked_ms + 500) / 1000);
+}
+
 /* A proxy's own errors have the meanings of RFC 9110, section 15.6. */
 static char *explain(const struct url_probe *probe, unsigned status)
 {
@@ -76,9 +88,20 @@ static char *explain(const struct url_probe *probe, unsigned status)
 
     if (status == URL_PROBE_TIMED_OUT)
         return xasprintf("the proxy on %s gives no response within %us; see fleetctl journal %s %s",
-                         probe->hostname, URL_PROBE_MS / 1000, probe->unit, probe->proxy);
+                         probe->hostname, waited_s(probe), probe->unit, probe->proxy);
     return xasprintf("the proxy on %s responds with %u: %s; see fleetctl journal %s %s", probe->hostname,
                      status, cause, probe->unit, probe->proxy);
+}
+
+static void answer_failed(const struct url_probe *probe, unsigned status)
+{
+    json_t *json = describe("failed", explain(probe, status));
+
+    if (status == URL_PROBE_TIMED_OUT)
+        http_json_set_if_true(json, "timedOut", true);
+    else
+        http_json_set_count(json, "status", status);
+    api_answer_json(probe->request, json);
 }
 
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
@@ -93,7 +116,7 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     if (reply == NULL)
         answer(request, "unknown", xasprintf("%s could not send a request: %s", probe->hostname, why));
     else if (status == URL_PROBE_TIMED_OUT || (status >= 500 && status <= 999))
-        answer(request, "failed", explain(probe, (unsigned)status));
+        answer_failed(probe, (unsigned)status);
     else if (status < 200 || status > 999)
         answer(request, "unknown",
                xasprintf("the proxy on %s accepts no request at 127.0.0.1", probe->hostname));
@@ -141,7 +164,7 @@ static const struct published_url *find_url(const struct registry *registry, con
 }
 
 static int ask(struct api_request *request, const struct registry_unit *unit, const struct published_url *url,
-               const struct proxy_port *proxy)
+               const struct proxy_port *proxy, uint64_t wait_ms)
 {
     _cleanup_(freep) char *name = url->name[0] == '*' ? xasprintf("fleet-probe%s", url->name + 1) : NULL;
     struct url_probe *probe = api_work_new(request, sizeof *probe, url_probe_free);
@@ -156,6 +179,7 @@ static int ask(struct api_request *request, const struct registry_unit *unit, co
         .proxy = xstrdup(proxy->unit->name),
         .hostname = xstrdup(proxy->machine->hostname),
         .hash = xstrdup(responding_hash(unit)),
+        .asked_ms = api_now_ms(request->api),
         .is_recorded = is_recorded(api_registry(request), unit, url),
         .has_password =
             publish_guards_path(&registry_wanted_requirements(unit)->publish, PROXY_RULE_PASSWORD, url->path),
@@ -164,10 +188,11 @@ static int ask(struct api_request *request, const struct registry_unit *unit, co
     message.is_https = url->is_https;
     message.name = name ?: url->name;
     message.path = url->path;
+    message.wait_ms = (uint32_t)wait_ms;
     query.question = FLEET__HOST_QUESTION__HOST_QUESTION_URL;
     query.url = &message;
-    if (api_ask(request, proxy->machine->id, &query, URL_PROBE_REPLY_MS, on_reply, probe, &probe->ask, &why) <
-        0)
+    if (api_ask(request, proxy->machine->id, &query, wait_ms + URL_PROBE_REPLY_MS, on_reply, probe,
+                &probe->ask, &why) < 0)
         return answer(request, "unknown", xstrdup(why.text));
     return 0;
 }
@@ -180,9 +205,13 @@ int api_urls_post(struct api_request *request, const Fleet__ApiRequest *message,
     const struct published_url *url;
     const char *text = "", *scheme;
     const struct http_json_member members[] = {{"url", .text = &text}};
-    const int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
     struct proxy_port proxy;
+    uint64_t wait_ms;
 
+    if (r < 0)
+        return r;
+    r = api_query_number(request, "waitMs", URL_PROBE_MS, &wait_ms, err);
     if (r < 0)
         return r;
     if (unit == NULL && text[0] == '\0') /* The journal would show an error for each first "apply". */
@@ -204,5 +233,5 @@ int api_urls_post(struct api_request *request, const Fleet__ApiRequest *message,
     scheme = url->is_https ? "https" : "http";
     if (!proxies_find_port(request, scheme, request->handle, &proxy))
         return answer(request, "skipped", xasprintf("no proxy has a port named %s in its Announce=", scheme));
-    return ask(request, unit, url, &proxy);
+    return ask(request, unit, url, &proxy, url_probe_wait_ms(wait_ms));
 }

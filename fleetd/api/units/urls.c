@@ -153,7 +153,9 @@ static void set_expectations(json_t *json, const struct api_request *request,
             json_array_append_new(expected, expected_json(api_registry(request), unit, url, site));
     }
     json_object_set_new(json, "expected", expected);
-    http_json_set_count(json, "startTimeoutMs", registry_wanted_requirements(unit)->start_ms);
+    http_json_set_count(json, "startTimeoutMs", registry_wanted_requirements(unit)->time_to_serve.ms);
+    http_json_set_if_true(json, "startUnlimited",
+                          registry_wanted_requirements(unit)->time_to_serve.is_unlimited);
 }
 
 int api_urls_get(struct api_request *request, struct err *err)

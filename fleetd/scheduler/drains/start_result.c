@@ -45,7 +45,7 @@ static uint64_t port_deadline_ms(const struct host *host, const struct registry_
     report = host_report(host, unit->name);
     if (!copy_is_launched(report) || copy_phase(report) == PHASE_STARTING)
         return UINT64_MAX;
-    return host_report_since_ms(host, unit->name) + unit->requirements->start_ms;
+    return host_report_since_ms(host, unit->name) + unit->requirements->time_to_serve.ms;
 }
 
 enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const struct host *host,

@@ -129,8 +129,9 @@ static unsigned read_status(struct connection *c)
 
 json_t *url_probe_answer(const Fleet__UrlProbe *probe, int cancel_fd)
 {
+    const uint64_t wait_ms = url_probe_wait_ms(probe != NULL ? probe->wait_ms : 0);
     _cleanup_(connection_done) struct connection c = {
-        .fd = -1, .cancel_fd = cancel_fd, .end_ms = now_ms() + URL_PROBE_MS};
+        .fd = -1, .cancel_fd = cancel_fd, .end_ms = now_ms() + wait_ms};
     const bool is_sent = probe != NULL && connect_to_proxy(&c, probe->port) &&
                          (!probe->is_https || start_tls(&c, probe->name)) && send_request(&c, probe);
 

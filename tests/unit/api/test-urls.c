@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "base/alloc.h"
+#include "protocol/url_probe.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
@@ -339,6 +340,36 @@ static void probe(struct world *world, const char *unit, unsigned status, const 
     assert_has(world, member);
 }
 
+/* The client's host would otherwise report a slow page as a lost leader. */
+static void test_a_probe_ends_before_its_request(void **state)
+{
+    static const struct {
+        const char *path, *query;
+        uint64_t wait_ms;
+    } rows[] = {
+        {V1 "/urls/web.service", NULL, URL_PROBE_MS},
+        {V1 "/urls/web.service", "waitMs=1", URL_PROBE_MS},
+        {V1 "/urls/web.service", "waitMs=25000", 25000},
+        {"/v1-alpha/urls/web.service", "waitMs=999999999", URL_PROBE_MAX_MS},
+    };
+    struct world *world = *state;
+
+    apply(world, 200, SITE("web.service", "1"));
+    end_rollout(world, "web.service");
+    probe(world, "web.service", 500, "failed");
+    assert_has(world, "\"status\":500");
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        ask_raw(world,
+                &(struct ask){"POST", rows[i].path, rows[i].query, .body = "{\"url\":\"http://a.test\"}",
+                              .caller = &root, .content_type = "application/json", .content_type_count = 1});
+        assert_int_equal(world->asked_count, 1);
+        assert_int_equal(world->asked[0].timeout_ms, rows[i].wait_ms + URL_PROBE_REPLY_MS);
+        assert_true(world->asked[0].timeout_ms <= api_route_work_ms(rows[i].path, "POST"));
+        unit_answers(world, "{\"status\":1}", NULL);
+        assert_has(world, "\"timedOut\":true");
+    }
+}
+
 static void test_each_revision_must_serve_once(void **state)
 {
     struct world *world = *state;
@@ -534,6 +565,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_dry_run_stores_no_credential, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_name_has_one_service, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_url_is_active_only_if_it_is_served, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_probe_ends_before_its_request, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_each_revision_must_serve_once, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_site_outlasts_its_unit, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_too_many_sites_displace_a_dropped_one, setup_proxy,

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/alloc.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -50,6 +51,44 @@ static void test_failure_limit(void **state)
     assert_true(r->has_failure_limit);
     assert_int_equal(r->failure_burst, 5); /* The last one counts. */
     assert_int_equal(r->failure_interval_ms, 90000);
+}
+
+static void test_time_to_serve(void **state)
+{
+    enum { DAY_S = 24 * 3600 };
+    static const struct {
+        const char *lines;
+        unsigned not_yet_s, error_s;
+    } rows[] = {
+        {"", 90, 90},
+        {"TimeoutSec=15", 90, 90},
+        {"TimeoutStopSec=15", 90, 90},
+        {"[Socket]\nTimeoutSec=15", 90, 90},
+        {"TimeoutSec=5min", 300, 300},
+        {"TimeoutStartSec=15", 15, 15},
+        {"TimeoutStartSec=10min", 600, 600},
+        {"TimeoutStartSec=1d", DAY_S, DAY_S},
+        {"TimeoutStartSec=1w", DAY_S, DAY_S},
+        {"TimeoutSec=300\nTimeoutStartSec=15", 15, 15},
+        {"TimeoutStartSec=15\nTimeoutSec=20", 90, 90},
+        {"TimeoutStartSec=15\nTimeoutStartSec=", 90, 90},
+        {"TimeoutStartSec=soon", 90, 90},
+        {"TimeoutStartSec=0", DAY_S, 90},
+        {"TimeoutStartSec=infinity", DAY_S, 90},
+        {"TimeoutSec=0", DAY_S, 90},
+    };
+    static const unsigned not_yet[] = {0, 502, 503, 504}, errors[] = {500, 501, 505, 599};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *text = xasprintf("[Service]\n%s\n", rows[i].lines);
+        _cleanup_(requirements_freep) struct requirements *r = read_requirements(text, "a.service");
+
+        for (size_t j = 0; j < ARRAY_SIZE(errors); j++)
+            if (time_to_serve_with_status(r->time_to_serve, not_yet[j]) !=
+                    rows[i].not_yet_s * UINT64_C(1000) ||
+                time_to_serve_with_status(r->time_to_serve, errors[j]) != rows[i].error_s * UINT64_C(1000))
+                fail_msg("%s: wrong time for %u or %u", rows[i].lines, not_yet[j], errors[j]);
+    }
 }
 
 /* tests/COMPATIBILITY.md §2.5: rule 2, then each of rule 3, in order. */
@@ -610,6 +649,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_failure_limit),
+        cmocka_unit_test(test_time_to_serve),
         cmocka_unit_test(test_on_disconnect),
         cmocka_unit_test(test_check_refuses),
         cmocka_unit_test(test_wrong_values_name_the_right_ones),
