@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 AC_PREREQ([2.71])
-AC_INIT([fleet], [3.2.0], [], [fleet])
+AC_INIT([fleet], [3.3.0], [], [fleet])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])
 AC_CONFIG_SRCDIR([base/err.c])
