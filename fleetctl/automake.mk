@@ -17,14 +17,23 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/check_host/firewall.c fleetctl/check_host/firewall.h \
 	fleetctl/check_host/member.c fleetctl/check_host/member.h \
 	fleetctl/compose/application.c fleetctl/compose/application.h \
+	fleetctl/compose/cluster.c fleetctl/compose/cluster.h \
 	fleetctl/compose/credentials.c fleetctl/compose/credentials.h \
-	fleetctl/compose/guards.c fleetctl/compose/guards.h \
+	fleetctl/compose/edit.c fleetctl/compose/edit.h \
+	fleetctl/compose/guards/guard.c fleetctl/compose/guards/guard.h \
+	fleetctl/compose/guards/guards.c fleetctl/compose/guards/guards.h \
+	fleetctl/compose/guards/databases.c \
+	fleetctl/compose/guards/mounts.c \
+	fleetctl/compose/guards/secrets.c \
+	fleetctl/compose/guards/services.c \
+	fleetctl/compose/guards/settings.c \
+	fleetctl/compose/guards/writers.c \
 	fleetctl/compose/keep.c fleetctl/compose/keep.h \
 	fleetctl/compose/messages.c fleetctl/compose/messages.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
-	fleetctl/compose/record.c fleetctl/compose/record.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \
+	fleetctl/compose/survey.c fleetctl/compose/survey.h \
 	fleetctl/compose/volumes.c fleetctl/compose/volumes.h \
 	fleetctl/convert/build.c fleetctl/convert/build.h \
 	fleetctl/convert/caddy.c fleetctl/convert/caddy.h \
@@ -112,6 +121,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/machine.c fleetctl/machine.h \
 	fleetctl/options.c fleetctl/options.h \
 	fleetctl/quadlet/companions.c fleetctl/quadlet/companions.h \
+	fleetctl/quadlet/compose_record.c fleetctl/quadlet/compose_record.h \
 	fleetctl/quadlet/local_names.c fleetctl/quadlet/local_names.h \
 	fleetctl/quadlet/neighbours.c fleetctl/quadlet/neighbours.h \
 	fleetctl/quadlet/networks.c fleetctl/quadlet/networks.h \
@@ -131,6 +141,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/checkout.c fleetctl/changes/checkout.h \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
+	fleetctl/changes/findings.c fleetctl/changes/findings.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
 	fleetctl/changes/pattern_jobs.c fleetctl/changes/pattern_jobs.h \

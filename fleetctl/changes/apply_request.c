@@ -95,6 +95,12 @@ static int refuse_prune(struct err *err)
                    CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
 }
 
+static bool is_offline(const struct apply_request *request, struct ctl *ctl)
+{
+    return ctl->api == NULL ||
+           (request->files.may_repeat && ctl_api_call(ctl->api, "GET", "level", NULL, 0, NULL, NULL) < 0);
+}
+
 int apply_request_read(struct apply_request *request, struct ctl *ctl, const struct strlist *args)
 {
     struct err err = {0};
@@ -108,7 +114,8 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
     request->files.prunes = ctl->options.prune;
     if (compose_is_named(args)) {
         json_object_del(request->change.more, "prune"); /* The request names the units to destroy. */
-        r = compose_read(&request->compose, &request->files, ctl, args);
+        request->compose = compose_new(ctl, is_offline(request, ctl) ? NULL : &compose_cluster_api);
+        r = compose_read(request->compose, &request->files, args);
     } else if (ctl->options.regenerate || ctl->options.update_credentials) {
         return ctl_usage("--regenerate and --update-credentials need a Compose file");
     } else {
@@ -181,8 +188,8 @@ static void warn_of_separation(const struct apply_files *files)
 static void complete_for_compose(struct apply_request *request)
 {
     compose_add_orphans(request->compose, request->units);
-    request->is_strict |= request->compose->takes_over;
-    if (request->compose->is_second)
+    request->is_strict |= edit_takes_over(&request->compose->edit);
+    if (name_map_count(&request->compose->edit.twins) > 0)
         json_object_del(request->change.more, "allowSharing");
 }
 
@@ -257,7 +264,7 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
 
     JSON_FOREACH (unit, replies) {
         const bool is_taken = ctl_api_flag(unit, "taken") &&
-                              (request->compose == NULL || !request->compose->takes_over),
+                              (request->compose == NULL || !edit_takes_over(&request->compose->edit)),
                    misses_data = ctl_api_flag(unit, "missesData") &&
                                  (request->compose != NULL || terminal_has_person());
 

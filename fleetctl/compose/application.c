@@ -71,17 +71,15 @@ static void mark_units(struct compose *c, const json_t *units, bool is_directory
     }
 }
 
-static void object_to_takeover(struct compose *c, const char *unit, const json_t *application)
+/* 'application' may be NULL. */
+static void add_claim(struct compose *c, const char *subject, const json_t *application)
 {
-    struct project *p = &c->project;
+    const char *key = project_text(&c->project, "%zu", name_map_count(&c->edit.claims));
 
-    c->takes_over = true;
-    compose_object(
-        c, NULL, c->ctl->options.force,
-        project_text(p, "%s was applied from %s%s", unit,
-                     application != NULL ? place_of(c, application) : "a unit file",
-                     match_repository(c, application) == REPOSITORY_OTHER ? " of another repository" : ""),
-        "if this file replaces that, use --force once; otherwise give the project another top-level name");
+    *NAME_MAP_ENSURE(&c->edit.claims, key, struct edit_claim) =
+        (struct edit_claim){.subject = subject,
+                            .place = application != NULL ? place_of(c, application) : NULL,
+                            .is_other_repository = match_repository(c, application) == REPOSITORY_OTHER};
 }
 
 /* A stored unit with the name of a service that the project's application lacks; NULL: there is none. */
@@ -103,11 +101,11 @@ static void take_over(struct compose *c, struct compose_unit *unit, const json_t
 
         if (ctl_api_contains(units, name)) {
             mark_units(c, units, true);
-            object_to_takeover(c, unit->name, application);
+            add_claim(c, unit->name, application);
             return;
         }
     }
-    object_to_takeover(c, unit->name, NULL);
+    add_claim(c, unit->name, NULL);
 }
 
 /* Whether the application's file is gone from this repository or computer, and this file has its services. */
@@ -126,14 +124,14 @@ static bool has_moved_here(struct compose *c, const json_t *application)
         const char *name = json_string_value(item) ?: "";
 
         if (!unit_name_is_instance(name) &&
-            name_map_get(&c->after, project_text(p, "%s%s", p->name, project_strip(p, prefix, name, ""))) ==
-                NULL)
+            name_map_get(&c->edit.after,
+                         project_text(p, "%s%s", p->name, project_strip(p, prefix, name, ""))) == NULL)
             return false;
     }
     return true;
 }
 
-static void check_renamed(struct compose *c, const json_t *application)
+static void find_twin(struct compose *c, const json_t *application)
 {
     struct project *p = &c->project;
     const char *suffix = compose_suffix_of(ctl_api_text(application, "directory"));
@@ -141,52 +139,8 @@ static void check_renamed(struct compose *c, const json_t *application)
     if (suffix == NULL || !streq(strchrnul(suffix + 1, '/'), strchrnul(c->suffix + 1, '/')) ||
         !(is_at_place(c, application) || has_moved_here(c, application)))
         return;
-    c->is_second = true;
     suffix = project_keep(p, xstrndup(suffix + 1, strcspn(suffix + 1, "/")));
-    compose_object(
-        c, NULL, c->ctl->options.force,
-        project_text(p, "%s runs as the project %s, and %s starts beside it, without its data",
-                     place_of(c, application), suffix, p->name),
-        project_text(
-            p,
-            "to update it, write \"name: %s\" at the top; for a second application, use --as=NAME or --force",
-            suffix));
-}
-
-/* How surely the new unit continues the stored one under another name; 0: it does not. */
-static unsigned likeness(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
-{
-    const struct quadlet *a = old->rules->quadlet, *b = new->rules->quadlet;
-
-    if (new->draft->stored != NULL || a == NULL)
-        return new->draft->stored == old->file ? 3 : 0;
-    if (state_overlaps(&old->rules->state.written, &new->rules->state.used))
-        return 2;
-    for (size_t i = 0; i < a->mount_count; i++)
-        for (size_t j = 0; j < b->mount_count; j++)
-            if (a->mounts[i].is_writable && streq(a->mounts[i].target, b->mounts[j].target))
-                return 1;
-    return quadlet_pulls(a) && streq(project_keep(&c->project, quadlet_repository(a->image)),
-                                     project_keep(&c->project, quadlet_repository(b->image)));
-}
-
-static void check_orphan(struct compose *c, struct compose_unit *old)
-{
-    struct project *p = &c->project;
-    const char *what = "has no active service in the file any more";
-    unsigned best = 0;
-
-    NAME_MAP_FOREACH (struct compose_unit, new, &c->after)
-        if (likeness(c, old, new) > best) {
-            best = likeness(c, old, new);
-            old->successor = new;
-        }
-    if (old->successor != NULL)
-        what = project_text(p, "is replaced by %s, which interrupts the service", old->successor->name);
-    else if (old->rules->state.written.count > 0)
-        what = project_text(p, "%s, and its data stays on its machine (see fleetctl list-data --all)", what);
-    compose_object(c, old->successor != NULL ? old->successor->draft : NULL, c->ctl->options.prune,
-                   project_text(p, "%s %s", old->name, what), "to destroy the old unit, use --prune");
+    NAME_MAP_ENSURE(&c->edit.twins, suffix, struct edit_twin)->place = place_of(c, application);
 }
 
 void compose_find_application(struct compose *c)
@@ -195,7 +149,7 @@ void compose_find_application(struct compose *c)
     _cleanup_(name_set_done) struct name_set named = {0};
     bool exists = false;
 
-    NAME_MAP_FOREACH (struct compose_unit, unit, &c->before)
+    NAME_MAP_FOREACH (struct compose_unit, unit, &c->edit.before)
         if (unit->file != NULL)
             name_set_add(&named, unit->name);
     JSON_FOREACH (application, applications)
@@ -205,17 +159,12 @@ void compose_find_application(struct compose *c)
             exists = true;
             mark_units(c, units, false);
             if (!is_own(c, application))
-                object_to_takeover(c, project_text(&c->project, "the project %s", c->project.name),
-                                   application);
+                add_claim(c, project_text(&c->project, "the project %s", c->project.name), application);
         }
     for (struct compose_unit *unit; (unit = find_foreign(c, &named)) != NULL;)
         take_over(c, unit, applications);
-    JSON_FOREACH (application, exists || c->takes_over ? NULL : applications)
-        check_renamed(c, application);
-    /* Without --force, no remedy may destroy the units of what may be another application. */
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before) {
-        old->successor = old->is_own ? name_map_get(&c->after, old->name) : NULL;
-        if (compose_is_orphan(c, old) && (!c->takes_over || c->ctl->options.force))
-            check_orphan(c, old);
-    }
+    if (exists || edit_takes_over(&c->edit))
+        return;
+    JSON_FOREACH (application, applications)
+        find_twin(c, application);
 }

@@ -8,6 +8,6 @@
 /* The part of an application's directory behind its Compose file; NULL: it is from a directory of units. */
 const char *compose_suffix_of(const char *directory);
 
-/* Marks the stored units of the project. Objects if they are another application's, if the project was
- * renamed, or if a unit has lost its service. */
+/* Marks the stored units of the project. Adds a claim to the edit if they are another application's, and a
+ * twin if the project was renamed. */
 void compose_find_application(struct compose *c);

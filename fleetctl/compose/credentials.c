@@ -6,7 +6,6 @@
 #include <fcntl.h>
 
 #include "base/file.h"
-#include "fleetctl/compose/record.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/secrets.h"
 #include "fleetctl/convert/variables.h"
@@ -41,29 +40,7 @@ static const char *find_gap(struct compose *c, const struct project_credential *
                                     : "it is external or empty";
 }
 
-static int put(struct compose *c, const char *name, const json_t *body, struct err *err)
-{
-    const char *path =
-        project_text(&c->project, "credentials/%s", project_keep(&c->project, ctl_api_escape(name)));
-    const int r =
-        ctl_api_check_private(c->ctl->api, err) ?: ctl_api_call(c->ctl->api, "PUT", path, body, 0, NULL, err);
-
-    return r < 0 ? err_prefix(err, r, "credential %s", name) : 0;
-}
-
-static bool has_value(struct compose *c, const char *name, const struct project_credential *credential)
-{
-    struct err err = {0};
-    _cleanup_(json_decrefp) json_t *body =
-        json_pack("{s:s, s:b}", "trialValue", read_value(c, credential), "onlyNew", true);
-    const int r = c->result < 0 ? 0 : put(c, name, body, &err);
-
-    if (r < 0 && r != -EEXIST)
-        c->result = err_set(&c->err, r, "%s", err.text);
-    return r != -EEXIST;
-}
-
-const char *compose_credential_record(struct project *p, const struct project_credential *credential)
+static const char *record_of(struct project *p, const struct project_credential *credential)
 {
     const char *text = project_text(p, "%s %s", name_map_name(credential), credential->outline);
     char hash[FILE_HASH_SIZE];
@@ -86,6 +63,32 @@ static bool may_take_default(const struct project *p, const json_t *stored, cons
     return true;
 }
 
+static bool is_password(const struct project_credential *credential)
+{
+    if (credential->unset == NULL || credential->target[0] == '/')
+        return true;
+    return password_is_name(credential->unset) || password_is_name(credential->target);
+}
+
+static struct edit_secret describe(struct compose *c, const json_t *stored,
+                                   const struct project_credential *credential)
+{
+    struct project *p = &c->project;
+    const char *unset = credential->unset;
+
+    return (struct edit_secret){.unit = compose_unit_name(credential->service),
+                                .target = credential->target,
+                                .gap = find_gap(c, credential),
+                                .unset = unset,
+                                .record = record_of(p, credential),
+                                .is_password = is_password(credential),
+                                .is_expected = unset != NULL || credential->file != NULL,
+                                .has_default = unset != NULL && read_value(c, credential) != NULL &&
+                                               may_take_default(p, stored, unset),
+                                .has_outline = !streq(credential->outline, "***"),
+                                .is_stored = is_set(stored, credential)};
+}
+
 void compose_credentials_find(struct compose *c)
 {
     struct project *p = &c->project;
@@ -93,123 +96,93 @@ void compose_credentials_find(struct compose *c)
         name_map_count(&p->credentials) > 0 ? compose_get(c, "credentials", "credentials") : NULL;
 
     NAME_MAP_FOREACH (struct project_credential, credential, &p->credentials) {
-        const char *name = name_map_name(credential), *gap = find_gap(c, credential),
-                   *unset = credential->unset;
-        const bool is_secret = unset == NULL || password_is_name(unset) ||
-                               password_is_name(credential->target) || credential->target[0] == '/',
-                   has_default = unset != NULL && read_value(c, credential) != NULL &&
-                                 may_take_default(p, stored, unset);
+        const char *name = name_map_name(credential);
 
+        *NAME_MAP_ENSURE(&c->edit.secrets, name, struct edit_secret) = describe(c, stored, credential);
+        if (!is_set(stored, credential))
+            name_set_add(&c->missing, name);
         JSON_FOREACH (unit, json_object_get(ctl_api_find(stored, "name", name), "outdated"))
             print_warning("the credential %s has changed since its service started: unless this release "
                           "restarts that, run fleetctl restart %s",
                           name, json_string_value(unit) ?: "");
-        if (c->result < 0 || is_set(stored, credential))
-            continue;
-        name_set_add(&c->missing, name);
-        if (gap != NULL)
-            compose_object_at(
-                c, credential->service, credential->at, has_default || (is_secret && c->is_offline),
-                project_text(p, "%s %s, because %s", credential->target,
-                             has_default ? "gets a default or empty password" : "has no value", gap),
-                is_secret
-                    ? project_text(
-                          p, "provide it, %sor run fleetctl set-credential %s",
-                          unset != NULL ? project_text(p, "write ${%s:-} if it may be empty, ", unset) : "",
-                          name)
-                    : project_text(p, "set it in .env or in the environment, or write ${%s:-DEFAULT}",
-                                   unset));
     }
 }
 
-static void compare(struct compose *c, const struct project_credential *credential)
-{
-    struct project *p = &c->project;
-    const struct draft *d = credential->service;
-    const char *name = name_map_name(credential), *gap = find_gap(c, credential);
+/* ---- comparing ---- */
 
-    if (gap == NULL && has_value(c, name, credential))
+/* Asks whether the cluster's credential has the value of the secret, if this computer has that. */
+static void compare(struct compose *c, struct edit_secret *secret, const char *credential)
+{
+    const char *value;
+    int r;
+
+    if (secret == NULL || secret->gap != NULL)
         return;
-    if (gap == NULL && c->ctl->options.update_credentials)
-        name_set_add(&c->changed, name);
-    else if (gap == NULL)
-        compose_object_at(
-            c, d, credential->at, false,
-            project_text(p, "%s differs from the cluster's credential %s", credential->target, name),
-            "to keep that, give the same value, or a variable that is not set; to replace it, use "
-            "--update-credentials, after you have changed the password in any database");
-    else if (record_has(d->stored, RECORD_SECRET, NULL) &&
-             secrets_find_stored(d, credential->target) != NULL && !streq(credential->outline, "***") &&
-             !record_has(d->stored, RECORD_SECRET, compose_credential_record(p, credential)))
-        compose_object_at(
-            c, d, credential->at, c->ctl->options.force && !c->takes_over,
-            project_text(p, "%s has changed, but keeps the cluster's value, because %s", credential->target,
-                         gap),
-            project_text(p, "set all its variables, or run fleetctl set-credential %s, and use --force",
-                         name));
-    else if (credential->unset != NULL || credential->file != NULL)
-        print_error("Credential %s keeps the cluster's value, because %s", name, gap);
+    value = read_value(c, name_map_get(&c->project.credentials, name_map_name(secret)));
+    if (c->result < 0)
+        return;
+    r = c->cluster->has_value(c->ctl, credential, value, &c->err);
+    if (r < 0)
+        c->result = r;
+    else if (r > 0)
+        name_set_add(&secret->equal, credential);
 }
 
-/* Whether the unit still gets one of its old 'secrets', or the allowed replacement. It may get the value
- * under a new name, but another old secret with the same value is no substitute. */
-static bool keeps_value(struct compose *c, const struct compose_unit *unit, const struct name_map *secrets,
-                        const struct variable *secret)
+/* Whether the target of 'secret' has the same credential in 'others', a secrets_list(). */
+static bool is_among(const struct variable *secret, const struct name_map *others)
 {
-    struct name_map present = {0};
-    bool keeps = false;
+    const struct variable *other = name_map_get(others, name_map_name(secret));
 
-    secrets_list(&c->project, unit->file, &present);
-    NAME_MAP_FOREACH (struct variable, new, &present) {
-        const struct project_credential *credential = name_map_get(&c->project.credentials, new->value);
-        const struct variable *old = name_map_get(secrets, name_map_name(new));
+    return other != NULL && streq(other->value, secret->value);
+}
 
-        if (!keeps && (old == NULL || old == secret))
-            keeps =
-                streq(new->value, secret->value) || (credential != NULL && find_gap(c, credential) == NULL &&
-                                                     ((c->ctl->options.update_credentials && old == secret) ||
-                                                      has_value(c, secret->value, credential)));
-    }
-    name_map_done(&present, NULL);
-    return keeps;
+/* A credential that a unit loses may live on in one that it gains. */
+static void compare_lost(struct compose *c, const struct compose_unit *old)
+{
+    struct name_map before = {0}, after = {0};
+
+    secrets_list(&c->project, old->file, &before);
+    secrets_list(&c->project, old->successor->file, &after);
+    NAME_MAP_FOREACH (struct variable, lost, &before)
+        NAME_MAP_FOREACH (struct variable, gained, &after)
+            if (!is_among(lost, &after) && !is_among(gained, &before))
+                compare(c, name_map_get(&c->edit.secrets, gained->value), lost->value);
+    name_map_done(&before, NULL);
+    name_map_done(&after, NULL);
 }
 
 /* A newer converter may find a secret that a kept unit has as plain text. */
-static bool is_used(struct compose *c, const struct project_credential *credential)
+static bool is_used(struct compose *c, const char *name)
 {
-    const char *name = name_map_name(credential);
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->edit.after) {
+        const struct compose_unit *unit = new->is_kept ? compose_stored(c, new->name) : new;
 
-    NAME_MAP_FOREACH (struct compose_unit, unit, &c->after)
-        if (strlist_has(&(unit->is_kept ? compose_stored(c, unit->name) : unit)->rules->quadlet->secrets,
-                        name))
+        if (strlist_has(&unit->rules->quadlet->secrets, name))
             return true;
+    }
     return str_has_prefix(name, PUBLISH_PASSWORD_PREFIX);
 }
 
-void compose_credentials_guard(struct compose *c)
+void compose_credentials_compare(struct compose *c)
 {
-    struct project *p = &c->project;
+    NAME_MAP_FOREACH (struct edit_secret, secret, &c->edit.secrets) {
+        const char *name = name_map_name(secret);
 
-    NAME_MAP_FOREACH (struct project_credential, credential, &p->credentials)
-        if (!is_used(c, credential))
-            name_set_remove(&c->missing, name_map_name(credential));
-        else if (!name_set_has(&c->missing, name_map_name(credential)))
-            compare(c, credential);
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before) {
-        struct name_map secrets = {0};
-
-        if (old->successor == NULL || old->successor->is_kept)
+        secret->is_used = is_used(c, name);
+        if (!secret->is_used)
+            name_set_remove(&c->missing, name);
+        if (!secret->is_used || !secret->is_stored)
             continue;
-        secrets_list(p, old->file, &secrets);
-        NAME_MAP_FOREACH (struct variable, secret, &secrets)
-            if (!keeps_value(c, old->successor, &secrets, secret))
-                compose_object_to_loss(
-                    c, old->successor,
-                    project_text(p, "it loses the secret that it has as %s", name_map_name(secret)),
-                    "restore it with its value");
-        name_map_done(&secrets, NULL);
+        compare(c, secret, name);
+        if (c->ctl->options.update_credentials && edit_secret_differs(secret))
+            name_set_add(&c->changed, name);
     }
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->edit.before)
+        if (edit_changes(old))
+            compare_lost(c, old);
 }
+
+/* ---- storing ---- */
 
 json_t *compose_credentials_omit(struct compose *c, const json_t *units)
 {
@@ -273,7 +246,7 @@ int compose_credentials_store(struct compose *c, struct err *err)
         name_set_remove(&c->changed, name);
         body = json_pack("{s:s, s:b, s:b}", "value", read_value(c, credential), "onlyNew", is_new,
                          "noRestart", !is_new && !needs_restart(c, stored, name));
-        r = put(c, name, body, err);
+        r = compose_cluster_put_credential(c->ctl, name, body, err);
         if (r < 0)
             return r;
         print_line("Credential %s is %s", name, is_new ? "set" : "changed");
@@ -285,7 +258,7 @@ void compose_credentials_tidy(struct compose *c)
 {
     struct project *p = &c->project;
 
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before) {
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->edit.before) {
         const struct quadlet *quadlet =
             old->is_own && (old->successor == NULL || !old->successor->is_kept) ? old->rules->quadlet : NULL;
 

@@ -5,14 +5,12 @@
 
 #include "fleetctl/compose/state.h"
 
-/* Finds the missing credentials. Objects to one that has no value here either. */
+/* Adds the file's secrets to the edit. */
 void compose_credentials_find(struct compose *c);
 
-/* Objects to another value, and to a value that a service loses. Comes after compose_keep(). */
-void compose_credentials_guard(struct compose *c);
-
-/* The value of RECORD_SECRET. */
-const char *compose_credential_record(struct project *p, const struct project_credential *credential);
+/* Compares their values with the cluster's, and finds those that are to be set. Comes after compose_keep().
+ */
+void compose_credentials_compare(struct compose *c);
 
 /* A copy of a request's units for a dry run, which would be refused for the credentials that are yet to be
  * stored. */

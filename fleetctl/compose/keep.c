@@ -3,12 +3,24 @@
 
 #include "fleetctl/compose/keep.h"
 
-#include "fleetctl/compose/credentials.h"
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/compose/programs.h"
-#include "fleetctl/compose/record.h"
 #include "fleetctl/convert/secrets.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/compose_record.h"
 #include "units/files/manifest.h"
+
+static void record_image(struct compose *c, const struct compose_unit *unit)
+{
+    const json_t *settings = builds_settings(c->ctl, unit->local);
+
+    if (settings != NULL) {
+        programs_record_image(&c->project, settings, unit->file);
+    } else if (unit->local->image != NULL) { /* It keeps the cluster's image. */
+        record_copy(unit->file, RECORD_DATABASE, unit->stored);
+        record_copy(unit->file, RECORD_DATA_PATH, unit->stored);
+    }
+}
 
 static void add_record(struct compose *c, struct compose_unit *unit)
 {
@@ -19,14 +31,14 @@ static void add_record(struct compose *c, struct compose_unit *unit)
         UNIT_OPTION_FOREACH (option, unit->draft->stored, XFLEET_SECTION, RECORD_GIVEN)
             if (!strlist_has(&unit->draft->lacking, option->value)) /* It may be a build argument. */
                 record_add(unit->file, RECORD_GIVEN, option->value);
-    compose_record_image(c, unit);
+    record_image(c, unit);
     NAME_SET_FOREACH (target, &unit->draft->implied)
         record_add(unit->file, RECORD_IMPLIED, target->name);
     NAME_SET_FOREACH (path, &c->project.merged)
         record_add(unit->file, RECORD_MERGED, path->name);
-    NAME_MAP_FOREACH (struct project_credential, credential, &c->project.credentials)
-        if (credential->service == unit->draft)
-            record_add(unit->file, RECORD_SECRET, compose_credential_record(&c->project, credential));
+    NAME_MAP_FOREACH (struct edit_secret, secret, &c->edit.secrets)
+        if (streq(secret->unit, unit->name))
+            record_add(unit->file, RECORD_SECRET, secret->record);
 }
 
 /* Image= has the ID of a built image. */
@@ -120,14 +132,14 @@ void compose_keep(struct compose *c)
     struct project *p = &c->project;
     bool is_edited = false;
 
-    NAME_MAP_FOREACH (struct compose_unit, new, &c->after) {
-        new->is_kept = !c->ctl->options.regenerate &&is_unchanged(compose_stored(c, new->name), new) &&
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->edit.after) {
+        new->is_kept = is_unchanged(compose_stored(c, new->name), new) && !c->ctl->options.regenerate &&
                        !has_other_credential(p, new->draft);
         is_edited |= !new->is_kept;
     }
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
-        is_edited |= compose_is_orphan(c, old);
-    NAME_MAP_FOREACH (struct compose_unit, new, &c->after) {
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->edit.before)
+        is_edited |= edit_is_orphan(&c->edit, old);
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->edit.after) {
         const struct compose_unit *old = compose_stored(c, new->name);
 
         if (new->is_kept && is_edited &&

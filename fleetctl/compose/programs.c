@@ -3,15 +3,15 @@
 
 #include "fleetctl/compose/programs.h"
 
-#include "fleetctl/builds/builds.h"
-#include "fleetctl/compose/record.h"
+#include "fleetctl/client/api.h"
+#include "fleetctl/quadlet/compose_record.h"
 
 /* Another major version of these cannot read the data, or changes it so that the old one cannot. */
 #define DATABASES                                                                               \
     "postgres postgresql postgis pgvector timescaledb* mysql* mariadb percona* mongo mongodb* " \
     "elasticsearch opensearch influxdb rabbitmq"
 
-bool compose_names_data(struct project *p, const char *name)
+bool programs_names_data(struct project *p, const char *name)
 {
     return matches_any(project_lower(p, name),
                        "*data *data?dir* *datadir *data?path *dbpath *db?path --dir -d");
@@ -33,9 +33,11 @@ static const char *major_version(struct project *p, const char *image)
     return project_text(p, "%s:%.*s", basename(repository), (int)size, tag);
 }
 
-static bool is_database(struct project *p, const char *program)
+bool programs_is_database(const char *program)
 {
-    return matches_any(project_keep(p, quadlet_repository(program)), DATABASES);
+    _cleanup_(freep) char *repository = quadlet_repository(program);
+
+    return matches_any(repository, DATABASES);
 }
 
 /* 'version' may be that of a package, such as 1:11.4.2+maria. The first database of an image counts. */
@@ -43,23 +45,17 @@ static void record_database(struct project *p, struct unit_file *unit, const cha
 {
     name = project_label(p, strcasecmp(name, "pg") == 0 ? "postgres" : name);
     version = strchr(version, ':') != NULL ? strchr(version, ':') + 1 : version;
-    if (is_database(p, name) && strspn(version, DIGITS) > 0 && !record_has(unit, RECORD_DATABASE, NULL))
+    if (programs_is_database(name) && strspn(version, DIGITS) > 0 && !record_has(unit, RECORD_DATABASE, NULL))
         record_add(
             unit, RECORD_DATABASE,
             major_version(p, project_text(p, "%s:%.*s", name, (int)strspn(version, DIGITS "."), version)));
 }
 
-void compose_record_image(struct compose *c, const struct compose_unit *new)
+void programs_record_image(struct project *p, const json_t *settings, struct unit_file *unit)
 {
-    struct project *p = &c->project;
-    const json_t *settings = builds_settings(c->ctl, new->local),
-                 *labels = json_object_get(settings, "Labels");
+    const json_t *labels = json_object_get(settings, "Labels");
     bool has_pgdata = false; /* Without it, PG_MAJOR is the version of a client. */
 
-    if (settings == NULL && new->local->image != NULL) { /* It keeps the cluster's image. */
-        record_copy(new->file, RECORD_DATABASE, new->draft->stored);
-        record_copy(new->file, RECORD_DATA_PATH, new->draft->stored);
-    }
     JSON_FOREACH (item, json_object_get(settings, "Env"))
         has_pgdata |= str_has_prefix(json_string_value(item) ?: "", "PGDATA=");
     JSON_FOREACH (item, json_object_get(settings, "Env")) {
@@ -68,40 +64,22 @@ void compose_record_image(struct compose *c, const struct compose_unit *new)
 
         if (value != NULL && matches_any(name, "*_VERSION *_MAJOR") &&
             (has_pgdata || !str_has_prefix(name, "PG_")))
-            record_database(p, new->file, project_strip(p, "", name, strrchr(name, '_')), value);
-        else if (value != NULL && value[0] == '/' && compose_names_data(p, name) &&
+            record_database(p, unit, project_strip(p, "", name, strrchr(name, '_')), value);
+        else if (value != NULL && value[0] == '/' && programs_names_data(p, name) &&
                  text[strspn(text, WORD_CHARACTERS "=/.-")] == '\0')
-            record_add(new->file, RECORD_DATA_PATH, text);
+            record_add(unit, RECORD_DATA_PATH, text);
     }
-    record_database(p, new->file, ctl_api_text(labels, "org.opencontainers.image.title"),
+    record_database(p, unit, ctl_api_text(labels, "org.opencontainers.image.title"),
                     ctl_api_text(labels, "org.opencontainers.image.version"));
-    record_database(p, new->file, ctl_api_text(labels, "org.label-schema.name"),
+    record_database(p, unit, ctl_api_text(labels, "org.label-schema.name"),
                     ctl_api_text(labels, "org.label-schema.version"));
 }
 
-static const char *program_of(struct project *p, const struct compose_unit *unit)
+const char *programs_of_unit(struct project *p, const struct compose_unit *unit)
 {
     if (quadlet_pulls(unit->rules->quadlet))
         return major_version(p, unit->rules->quadlet->image);
     return record_has(unit->file, RECORD_DATABASE, NULL)
                ? unit_file_last(unit->file, XFLEET_SECTION, RECORD_DATABASE)
                : "the built image";
-}
-
-void compose_check_program(struct compose *c, const struct compose_unit *old, const struct compose_unit *new)
-{
-    struct project *p = &c->project;
-    const char *before = program_of(p, old), *after = program_of(p, new),
-               *host = unit_file_last(old->file, "Container", "HostName");
-
-    /* An import may have saved the same database as an archive, which has no record. */
-    if (!streq(before, after) && (is_database(p, before) || (is_database(p, after) && !c->takes_over)))
-        compose_object_to_loss(
-            c, new,
-            project_text(p, "%s has written its data, which %s may not read, or may convert", before, after),
-            "keep that image until you have a dump");
-    if (str_has_prefix(before, "rabbitmq") && host[0] != '\0' &&
-        !streq(host, unit_file_last(new->file, "Container", "HostName")))
-        compose_object_to_loss(c, new, "RabbitMQ finds its data by its host name, which changes",
-                               project_text(p, "add \"hostname: %s\"", host));
 }

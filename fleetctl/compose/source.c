@@ -12,11 +12,10 @@
 #include "fleetctl/changes/apply_as.h"
 #include "fleetctl/changes/checkout.h"
 #include "fleetctl/client/ssh.h"
-#include "fleetctl/compose/application.h"
 #include "fleetctl/compose/credentials.h"
-#include "fleetctl/compose/guards.h"
-#include "fleetctl/compose/keep.h"
+#include "fleetctl/compose/guards/guards.h"
 #include "fleetctl/compose/messages.h"
+#include "fleetctl/compose/survey.h"
 #include "fleetctl/compose/volumes.h"
 #include "fleetctl/convert/load.h"
 #include "fleetctl/output/output.h"
@@ -76,9 +75,47 @@ static char *reword(const char *message, void *data)
 {
     struct compose *c = data;
 
-    return compose_reword(project_strip(&c->project, "", message,
-                                        c->is_second ? "; to allow it, use fleetctl apply --force" : ""),
-                          &c->project);
+    return compose_reword(
+        project_strip(&c->project, "", message,
+                      name_map_count(&c->edit.twins) > 0 ? "; to allow it, use fleetctl apply --force" : ""),
+        &c->project);
+}
+
+static const char *locate(struct compose *c, const struct finding *finding)
+{
+    struct project *p = &c->project;
+    const struct project_credential *credential =
+        finding->value != NULL ? name_map_get(&p->credentials, finding->value) : NULL;
+
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        if (streq(compose_unit_name(d), finding->unit ?: ""))
+            return project_text(p, "%s: service %s",
+                                project_where(p, credential != NULL ? credential->at : d->node->at),
+                                d->node->key);
+    return p->file_name;
+}
+
+/* Prints the findings of these guards. One that the user has overruled is a warning without its remedy. */
+static void judge(struct compose *c, enum guards_phase phase)
+{
+    const struct ctl_options *options = &c->ctl->options;
+    const unsigned consents = (options->force ? CONSENT_FORCE : 0) | (options->prune ? CONSENT_PRUNE : 0) |
+                              (options->update_credentials ? CONSENT_UPDATE_CREDENTIALS : 0);
+    const size_t first = c->findings.count;
+
+    if (c->result == 0)
+        guards_judge(&c->edit, phase, &c->findings);
+    for (size_t i = first; i < c->findings.count; i++) {
+        const struct finding *finding = &c->findings.items[i];
+
+        if (finding_refuses(finding, consents))
+            print_error("Error: %s: %s: %s", locate(c, finding), finding->what, finding->remedy);
+        else if (finding->severity == SEVERITY_REMARK)
+            print_error("%s", finding->what);
+        else if ((finding->overruled_by & consents & CONSENT_UPDATE_CREDENTIALS) == 0)
+            print_warning("%s: %s", locate(c, finding), finding->what);
+        c->is_refused |= finding_refuses(finding, consents);
+    }
 }
 
 /* Prints its notes. Returns whether the result can be applied. */
@@ -102,8 +139,10 @@ static bool convert(struct compose *c, const char *path)
         print_warning("%s", warning->name);
     NAME_SET_FOREACH (blocker, &p->blockers)
         print_error("Error: %s", blocker->name);
+    c->edit.project = p->name;
     compose_credentials_find(c);
     compose_keep_volumes(c);
+    judge(c, GUARDS_OF_FILE);
     return name_set_count(&p->blockers) == 0 && !c->is_refused && c->result == 0;
 }
 
@@ -125,14 +164,17 @@ static int read_units(struct compose *c, struct apply_files *files)
     if (r < 0)
         return r;
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
-        const struct apply_file *file =
-            apply_files_find(files, project_text(p, "%s%s.service", d->name, d->has_replicas ? "@" : ""));
+        const struct apply_file *file = apply_files_find(files, compose_unit_name(d));
 
-        *NAME_MAP_ENSURE(&c->after, file->name, struct compose_unit) =
+        *NAME_MAP_ENSURE(&c->edit.after, file->name, struct compose_unit) =
             (struct compose_unit){.name = file->name,
                                   .service = d->node->key,
                                   .file = file->local->file,
                                   .rules = requirements_new(file->local->file, file->name),
+                                  .is_own = true,
+                                  .stem = d->name,
+                                  .stored = d->stored,
+                                  .lacking = &d->lacking,
                                   .draft = d,
                                   .local = file->local};
     }
@@ -162,20 +204,29 @@ static void name_application(struct compose *c, struct apply_files *files)
     set_only(&files->repositories, c->marks);
 }
 
-int compose_read(struct compose **ret, struct apply_files *files, struct ctl *ctl, const struct strlist *args)
+struct compose *compose_new(struct ctl *ctl, const struct compose_cluster *cluster)
 {
-    struct compose *c = *ret = NEW0(struct compose);
+    struct compose *c = NEW0(struct compose);
+
+    c->ctl = ctl;
+    c->cluster = cluster;
+    c->project = (struct project){.is_direct = true,
+                                  .preview = ctl->options.as,
+                                  .find_stored = find_stored,
+                                  .recipes = builds_recipes(ctl),
+                                  .skips_builds = ctl->options.no_build};
+    c->edit = (struct edit){
+        .merged = &c->project.merged, .is_offline = cluster == NULL, .is_forced = ctl->options.force};
+    return c;
+}
+
+int compose_read(struct compose *c, struct apply_files *files, const struct strlist *args)
+{
     struct project *p = &c->project;
     const char *parent = getenv("TMPDIR") ?: "";
     char *top;
     int r;
 
-    *p = (struct project){.is_direct = true, .preview = ctl->options.as, .find_stored = find_stored};
-    p->recipes = builds_recipes(ctl);
-    p->skips_builds = ctl->options.no_build;
-    c->ctl = ctl;
-    c->is_offline = ctl->api == NULL ||
-                    (files->may_repeat && ctl_api_call(ctl->api, "GET", "level", NULL, 0, NULL, NULL) < 0);
     c->result = read_arguments(c, args, &c->err);
     top = project_text(p, "%s/fleet-compose-XXXXXX", parent[0] != '\0' ? parent : "/tmp");
     if (c->result == 0 && mkdtemp(top) == NULL)
@@ -195,22 +246,13 @@ int compose_read(struct compose **ret, struct apply_files *files, struct ctl *ct
     return r;
 }
 
-static void unit_done(void *data)
-{
-    struct compose_unit *unit = data;
-
-    requirements_free(unit->rules);
-    if (unit->local == NULL)
-        unit_file_free(unit->file);
-}
-
 void compose_free(struct compose *c)
 {
     if (c == NULL)
         return;
     output_set_rewriter(NULL, NULL);
-    name_map_done(&c->before, unit_done);
-    name_map_done(&c->after, unit_done);
+    edit_done(&c->edit);
+    findings_done(&c->findings);
     name_set_done(&c->missing);
     name_set_done(&c->changed);
     name_set_done(&c->released);
@@ -220,12 +262,8 @@ void compose_free(struct compose *c)
 
 int compose_compare(struct compose *c, struct err *err)
 {
-    compose_find_application(c);
-    compose_keep(c);
-    if (c->result == 0) {
-        compose_guard(c);
-        compose_credentials_guard(c);
-    }
+    compose_survey(c);
+    judge(c, GUARDS_OF_UNITS);
     if (c->result < 0)
         return err_set(err, c->result, "%s", c->err.text);
     return c->is_refused ? err_set(err, -EINVAL, "nothing was changed") : 0;
@@ -233,8 +271,8 @@ int compose_compare(struct compose *c, struct err *err)
 
 void compose_add_orphans(const struct compose *c, json_t *units)
 {
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->before)
-        if (compose_is_orphan(c, old))
+    NAME_MAP_FOREACH (struct compose_unit, old, &c->edit.before)
+        if (edit_is_orphan(&c->edit, old))
             json_array_append_new(units, json_pack("{s:s, s:b}", "name", old->name, "destroy", 1));
 }
 

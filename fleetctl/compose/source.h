@@ -7,10 +7,11 @@
 
 bool compose_is_named(const struct strlist *args);
 
-/* Like apply_files_read(). The caller owns *ret, also after an error. Until it is freed, messages name the
- * Compose file. */
-int compose_read(struct compose **ret, struct apply_files *files, struct ctl *ctl,
-                 const struct strlist *args);
+/* 'cluster' may be NULL. */
+struct compose *compose_new(struct ctl *ctl, const struct compose_cluster *cluster);
+
+/* Like apply_files_read(). Until the result is freed, messages name the Compose file. */
+int compose_read(struct compose *c, struct apply_files *files, const struct strlist *args);
 void compose_free(struct compose *c);
 
 /* Compares the units with the cluster's, and keeps the unchanged ones. Prints all objections, and then fails.

@@ -3,41 +3,35 @@
 
 #include "fleetctl/compose/volumes.h"
 
-#include "fleetctl/compose/record.h"
-#include "fleetctl/files/stored.h"
+#include "fleetctl/quadlet/compose_record.h"
 
-/* Appends the file with this name that the stored unit of any service has. */
-static void read_stored(struct compose *c, const char *name, struct strbuf *ret)
+/* The file with this name that the stored unit of any service has; NULL: none has. */
+static const char *read_stored(struct compose *c, const char *name)
 {
-    NAME_MAP_FOREACH (struct compose_unit, unit, &c->before) {
-        _cleanup_(manifest_done) struct manifest manifest = {0};
-        _cleanup_(freep) char *text = unit->file != NULL ? unit_file_serialize(unit->file, NULL) : NULL;
-        const struct manifest_entry *entry;
+    struct strbuf text = {0};
 
-        if (text == NULL || strstr(text, name) == NULL || ret->size > 0 || c->result < 0)
-            continue;
-        c->result = stored_manifest_read(c->ctl, text, &manifest, &c->err);
-        entry = c->result == 0 ? manifest_find(&manifest, name) : NULL;
-        if (entry != NULL && manifest_entry_is_small(entry))
-            c->result = stored_file_read(c->ctl, entry->hash, ret, &c->err);
-    }
+    NAME_MAP_FOREACH (struct compose_unit, unit, &c->edit.before)
+        if (unit->file != NULL && text.size == 0 && c->result == 0)
+            c->result = c->cluster->read_file(c->ctl, unit->file, name, &text, &c->err);
+    project_keep(&c->project, text.text);
+    return text.size > 0 ? text.text : NULL;
 }
 
-static const char *select_lines(struct project *p, const char *text, const char *patterns)
+static void keep_volume(struct compose *c, const struct draft *draft, struct project_file *file)
 {
-    _cleanup_(strlist_done) struct strlist lines = {0}, selected = {0};
+    const struct edit_volume volume = {.unit = compose_unit_name(draft->peer),
+                                       .is_from_compose =
+                                           record_has(draft->peer->stored, RECORD_CHECKSUM, NULL),
+                                       .before = read_stored(c, name_map_name(file)),
+                                       .after = project_text(&c->project, "%s", file->content.text)};
 
-    strlist_add_split(&lines, text, '\n');
-    for (size_t i = 0; i < lines.count; i++)
-        if (matches_any(lines.items[i], patterns))
-            strlist_add(&selected, lines.items[i]);
-    strlist_sort(&selected);
-    return project_keep(p, strlist_join(&selected, "\n"));
-}
-
-static bool agree(struct project *p, const struct strbuf *a, const struct strbuf *b, const char *patterns)
-{
-    return streq(select_lines(p, a->text, patterns), select_lines(p, b->text, patterns));
+    if (volume.before == NULL || !edit_volume_keeps(&volume, "VolumeName=*"))
+        return;
+    *NAME_MAP_ENSURE(&c->edit.volumes, name_map_name(draft), struct edit_volume) = volume;
+    if (!edit_volume_keeps(&volume, VOLUME_DRIVER_LINES))
+        return;
+    strbuf_done(&file->content);
+    strbuf_add(&file->content, volume.before);
 }
 
 void compose_keep_volumes(struct compose *c)
@@ -46,27 +40,8 @@ void compose_keep_volumes(struct compose *c)
 
     NAME_MAP_FOREACH (struct draft, volume, &p->volumes) {
         struct project_file *file = name_map_get(&p->files, project_text(p, "%s.volume", volume->name ?: ""));
-        _cleanup_(strbuf_done) struct strbuf stored = {0};
 
         if (file != NULL)
-            read_stored(c, name_map_name(file), &stored);
-        if (file == NULL || stored.size == 0 || !agree(p, &stored, &file->content, "VolumeName=*"))
-            continue;
-        if (!agree(p, &stored, &file->content, "Type=* Device=* Options=*")) {
-            compose_object(c, volume->peer,
-                           c->ctl->options.force && record_has(volume->peer->stored, RECORD_CHECKSUM, NULL),
-                           project_text(p,
-                                        "the volume %s gets other driver_opts, which count only on a machine "
-                                        "that does not have it yet",
-                                        name_map_name(volume)),
-                           "undo that, or use --force");
-            continue;
-        }
-        if (!agree(p, &stored, &file->content, "Label=*"))
-            compose_object(c, volume->peer, true,
-                           project_text(p, "the volume %s keeps its old labels", name_map_name(volume)),
-                           NULL);
-        strbuf_done(&file->content);
-        strbuf_add(&file->content, stored.text);
+            keep_volume(c, volume, file);
     }
 }

@@ -4,6 +4,6 @@
 
 #include "fleetctl/compose/state.h"
 
-/* Gives each volume its stored file, whose owner may be from an import. Objects to other driver_opts. Comes
- * before the results are written. */
+/* Adds the stored volumes to the edit. Gives each its stored file, whose owner may be from an import, unless
+ * it gets other driver_opts. Comes before the results are written. */
 void compose_keep_volumes(struct compose *c);

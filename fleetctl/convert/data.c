@@ -6,11 +6,11 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "fleetctl/compose/record.h"
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/variables.h"
+#include "fleetctl/quadlet/compose_record.h"
 #include "units/files/manifest.h"
 #include "units/quadlet/quadlet.h"
 #include "units/text.h"

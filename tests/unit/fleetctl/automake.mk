@@ -3,6 +3,7 @@ FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-apply-files \
 	tests/unit/fleetctl/test-args \
 	tests/unit/fleetctl/test-check-host \
+	tests/unit/fleetctl/test-compose-guards \
 	tests/unit/fleetctl/test-output \
 	tests/unit/fleetctl/test-setup-plan \
 	tests/unit/fleetctl/test-ssh

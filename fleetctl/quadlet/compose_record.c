@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetctl/compose/record.h"
+#include "fleetctl/quadlet/compose_record.h"
 
 #include "base/str.h"
 

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""apply compose.yaml for an application that the cluster has. Run by test_ctl.py.
+
+tests/unit/fleetctl/test-compose-guards.c has the table of the guards. These tests show that the commands obey them."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections.abc import Mapping
+
+from bench import Bench
+from fake_fleetd import Json, text_of
+
+SHOP = """\
+name: shop
+services:
+  web:
+    image: web:1
+    expose: [80]
+  db:
+    image: postgres:17
+    volumes: ["data:/var/lib/postgresql/data"]
+    environment: {POSTGRES_PASSWORD: "${DB_PASSWORD}"}
+    x-fleet: {MirrorIntervalSec: 1h}
+volumes: {data: {}, other: {}}
+"""
+ENV = {".env": "DB_PASSWORD=s3cret-a\n"}
+CREDENTIAL = "shop-db.POSTGRES_PASSWORD"
+
+
+def given(b: Bench, text: str, files: Mapping[str, str], responses: Mapping[str, Json]) -> None:
+    """Writes the project. The fake gives the responses to GET, and accepts every change."""
+    b.clean()
+    for name, content in {"compose.yaml": text, **files}.items():
+        b.file(f"shop/{name}", content)
+    for path, response in {"/level": {"level": 14}, **responses}.items():
+        b.fake.on("GET", path, json=response)
+    b.fake.on("POST", "/missing-files", call=lambda body: {"missing": body["hashes"]})
+    b.fake.on("POST", "/files", status=204)
+    b.fake.on("POST", "/units", json={"version": 9, "units": []})
+
+
+def stored(b: Bench, text: str = SHOP) -> dict[str, Json]:
+    """The responses of a cluster to which this file was applied."""
+    given(b, text, ENV, {})
+    b.fake.on("PUT", f"/credentials/{CREDENTIAL}", json={})
+    b.expect(["apply", "--no-block", "shop/compose.yaml"], 0, None, None)
+    request = b.posted()[-1]
+    responses: dict[str, Json] = {
+        "/applications": {"applications": [{"id": "1", "name": "shop", "directory": request["folders"][0]}]},
+        "/applications/1": {"units": [unit["name"] for unit in request["units"]]},
+        "/credentials": {"credentials": [{"name": CREDENTIAL, "state": "set"}]}}
+    for unit in request["units"]:
+        responses[f"/history/{unit['name']}"] = {"unitFile": text_of(unit["options"])}
+        responses[f"/units/{unit['name']}"] = unit
+    for upload in b.fake.requests("POST", "/files"):
+        for data in upload[3]["files"]:
+            responses[f"/files/{hashlib.sha256(base64.b64decode(data)).hexdigest()}"] = {"data": data}
+    return responses
+
+
+def edit(b: Bench, responses: Mapping[str, Json], text: str, password_differs: bool = False) -> None:
+    given(b, text, ENV, responses)
+    if password_differs:
+        b.fake.on("PUT", f"/credentials/{CREDENTIAL}", status=409, message="it exists", times=1)
+    for name in (CREDENTIAL, CREDENTIAL.replace("shop", "store")):
+        b.fake.on("PUT", f"/credentials/{name}", json={})
+
+
+def changes(b: Bench) -> list[Json]:
+    """The requests that would have changed units or credentials."""
+    puts = [entry[3] for entry in b.fake.log if entry[0] == "PUT" and "value" in entry[3]]
+    return puts + [request for request in b.posted() if not request.get("dryRun")]
+
+
+def test_compose_edit_needs_the_option_of_its_finding(b: Bench) -> None:
+    responses = stored(b)
+    left = {"/homes": {"homes": [{"unit": "old.service", "hostname": "node2", "leftData": ["/srv/old"]}]}}
+    for old, new, option, why in [
+            ('"data:', '"other:', "--force", "compose.yaml: line 6: service db: its data at /var/lib/postgresql/data is in"),
+            ("data: {}", "data: {driver_opts: {type: tmpfs, device: tmpfs}}", "--force", "other driver_opts"),
+            ("name: shop", "name: store", "--force", "runs as the project shop"),
+            ("expose: [80]", "volumes: [/srv/old:/old]", "--force", "the destroyed old.service has left in /srv/old on node2"),
+            ("  web:", "  www:", "--prune", "line 3: service www: shop-web.service is replaced by shop-www.service"),
+            ("", "", "--update-credentials", "line 9: service db: POSTGRES_PASSWORD differs")]:
+        for words in ([], ["--force"], ["--prune"], ["--update-credentials"]):
+            edit(b, responses | (left if "/srv/old" in new else {}), SHOP.replace(old, new), password_differs=old == "")
+            code, _, err = b.run("apply", "--no-block", *words, "shop/compose.yaml")
+            if words == [option]:
+                assert code == 0 and changes(b) and "Error" not in err, (words, err)
+                assert (why in err) == (option != "--update-credentials"), (words, err)
+            else:
+                assert code == 1 and changes(b) == [] and why in err and option in err, (words, err)
+
+
+def test_compose_finding_is_the_same_for_each_command(b: Bench) -> None:
+    responses = stored(b)
+    for words in (["apply", "--dry-run"], ["verify"], ["diff"], ["plan"]):
+        edit(b, responses, SHOP.replace("postgres:17", "postgres:18"))
+        b.expect([*words, "shop/compose.yaml"], 1, None, ["line 6: service db: postgres:17 has written its data"])
+        assert changes(b) == []
+    for words in (["apply", "--dry-run"], ["verify"], ["diff"]):
+        edit(b, responses, SHOP)
+        b.expect([*words, "shop/compose.yaml"], 0, None, None)
+
+
+def test_compose_edit_fails_if_the_cluster_cannot_be_surveyed(b: Bench) -> None:
+    responses = stored(b)
+    for path in ("/applications", "/applications/1", "/history/shop-db.service", "/credentials", "/homes"):
+        edit(b, {key: value for key, value in responses.items() if key != path},
+             SHOP.replace("expose: [80]", "volumes: [other:/data]"))
+        b.fake.on("GET", path, status=500, message="the disk is broken")
+        b.expect(["apply", "--no-block", "--force", "shop/compose.yaml"], 1, None, ["the disk is broken"])
+        assert changes(b) == [], path

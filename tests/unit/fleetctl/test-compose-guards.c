@@ -1,0 +1,636 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The guards of a Compose file, for a table of edits. The real converter makes the units of both files, and
+ * the survey asks a cluster that has just what the first file gives it. */
+#include <config.h>
+
+#include <fnmatch.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "fleetctl/addons/directory.h"
+#include "fleetctl/builds/builds.h"
+#include "fleetctl/compose/guards/guards.h"
+#include "fleetctl/compose/programs.h"
+#include "fleetctl/compose/source.h"
+#include "fleetctl/compose/survey.h"
+#include "fleetctl/quadlet/compose_record.h"
+#include "protocol/base64.h"
+
+/* A service has the keys of its anchor, except those that a row gives it. */
+#define PROJECT(name, services, volumes)                                                                    \
+    "name: " name "\n"                                                                                      \
+    "x-web: &web {image: web:1, expose: [80], environment: {URL: 'postgres://shop:${DB_PASSWORD}@db/a'}}\n" \
+    "x-db: &db {image: postgres:17, expose: [5432], volumes: [" DATA ", logs:/logs],\n"                     \
+    "  environment: {" PASSWORD ", " PGDATA "}, x-fleet: {" MIRROR "}}\n"                                   \
+    "services: {" services "}\n"                                                                            \
+    "volumes: {logs: {}, " volumes "}\n"
+#define DATA     "data:/data"
+#define PASSWORD "PASSWORD: '${DB_PASSWORD}'"
+#define PGDATA   "PGDATA: /data/pg"
+#define MIRROR   "MirrorIntervalSec: 1h"
+#define VOLUMES  "data: {}, other: {}"
+
+#define SHOP(services)   PROJECT("shop", services, VOLUMES)
+#define LIKE_DB(n, keys) n ": {<<: *db, " keys "}, "
+#define BOTH             "web: *web, db: *db"
+#define DB(keys)         SHOP(LIKE_DB("db", keys) "web: *web")
+#define PG(keys)         SHOP(LIKE_DB("pg", keys) "web: *web") /* db has a new name. */
+#define WEB(keys)        SHOP("web: {<<: *web, " keys "}, db: *db")
+#define MOUNTS(mounts)   DB("volumes: [" mounts "]")
+#define ENV(variables)   DB("environment: {" variables "}")
+#define SITE(keys)       WEB("x-fleet: {Publish: 'https://a.test 80', " keys "}")
+#define BUILT(keys)      DB("image: null, build: {dockerfile_inline: FROM base}, environment: {" keys "}")
+#define IMAGE(variables) "{\"Env\": [" variables "]}"
+#define POSTGRES(v, dir) IMAGE("\"PG_VERSION=" v "-1.pgdg120+1\", \"PGDATA=" dir "\"")
+
+#define MOVED    "mounts --force *name: systemd-shop-data\" at that path, or use --force"
+#define ASTRAY   "mounts --force *its new data directory /srv may lead it away*"
+#define RENAMED  "orphans --prune shop-pg.service: shop-db.service is replaced by shop-pg.service*"
+#define LOST     "lost-secrets --force shop-db.service: it loses the secret that it has as PASSWORD*"
+#define CLAIMED  "claims --force -: the project shop was applied from *"
+#define TWIN     "twins --force -: * runs as the project shop, and store starts*write \"name: shop\"*"
+#define GETS     "left-data --force *: it gets the data that the destroyed shop-db.service has left in "
+#define NO_VALUE "changed-secrets remark -: Credential * keeps the cluster's value*"
+
+static const struct row {
+    const char *name, *after;
+    /* A pattern for each finding, in order, with "|" between them. A finding is "GUARD OPTIONS UNIT: WHAT:
+     * REMEDY". OPTIONS overrule it; or else they are "error", "warning" or "remark". */
+    const char *expected;
+    const char *before;               /* NULL: SHOP(BOTH). */
+    const char *env, *env_before;     /* The text of .env; NULL: it has DB_PASSWORD. */
+    const char *more, *more_before;   /* The text of a further Compose file; NULL: there is none. */
+    const char *image, *image_before; /* The "Config" of the image that db builds. */
+    const char *url, *path, *as; /* The second command has another repository or file, or is a preview. */
+    bool is_destroyed;           /* The units are gone, and their data is left. */
+    bool is_forced;
+    bool is_plain_unit; /* The stored db is no container. */
+} rows[] = {
+    /* ---- good edits ---- */
+    {.name = "no edit", SHOP(BOTH), ""},
+    {.name = "a new variable", ENV(PASSWORD ", " PGDATA ", COLOR: red"), ""},
+    {.name = "a minor version", DB("image: postgres:17.4-alpine"), ""},
+    {.name = "another registry", DB("image: mirror.test/library/postgres:17"), ""},
+    {.name = "a major version whose data is a cache",
+     DB("image: postgres:18, x-fleet: {Sticky: no}"),
+     "",
+     .before = DB("x-fleet: {Sticky: no}")},
+    {.name = "mounts in another order", MOUNTS("logs:/logs, " DATA), ""},
+    {.name = "a mount in the long syntax",
+     MOUNTS("{type: volume, source: data, target: /data/}, logs:/logs"),
+     ""},
+    {.name = "a mount beside the data", MOUNTS(DATA ", logs:/logs, other:/database"), ""},
+    {.name = "a tmpfs beside the data", DB("tmpfs: /data2"), ""},
+    {.name = "a path with dots", ENV(PASSWORD ", PGDATA: /data/./pg/"), ""},
+    {.name = "a volume under another key",
+     PROJECT("shop", LIKE_DB("db", "volumes: [other:/data, logs:/logs]") "web: *web",
+             "other: {name: systemd-shop-data}"),
+     ""},
+    {.name = "a reader of the data", WEB("volumes: ['data:/seen:ro']"), ""},
+    {.name = "a second writer that may share", WEB("volumes: [data:/data], x-fleet: {SharedState: yes}"), ""},
+    {.name = "a new service with new data",
+     SHOP(BOTH ", cache: {image: cache:1, volumes: [other:/data]}"),
+     ""},
+    {.name = "a cache on another volume",
+     WEB("volumes: [/tmp/b], x-fleet: {Sticky: no}"),
+     "",
+     .before = WEB("volumes: [other:/cache], x-fleet: {Sticky: no}")},
+    {.name = "more replicas without data", WEB("scale: 3"), "", .before = WEB("scale: 2")},
+    {.name = "a slower mirror", DB("x-fleet: {MirrorIntervalSec: 1d}"), ""},
+    {.name = "another allow-list",
+     SITE("PublishAllow: 192.0.2.2"),
+     "",
+     .before = SITE("PublishAllow: 192.0.2.1")},
+    {.name = "an allow-list goes with its URL", SHOP(BOTH), "", .before = SITE("PublishAllow: 192.0.2.1")},
+    {.name = "a secret under a new name", ENV("DB_PASSWORD: '${DB_PASSWORD}', " PGDATA), ""},
+    {.name = "a password in another variable",
+     ENV("PASSWORD: '${NEW_PASSWORD}', " PGDATA),
+     "",
+     .env = "DB_PASSWORD=s3cret-one\nNEW_PASSWORD=s3cret-one"},
+    {.name = "a computer without the password",
+     ENV(PASSWORD ", " PGDATA ", COLOR: red"),
+     NO_VALUE "|" NO_VALUE,
+     .env = ""},
+    {.name = "a preview", SHOP(BOTH), "", .as = "pr-1"},
+    {.name = "a placement, which only the leader can judge",
+     DB("x-fleet: {" MIRROR ", MachineMetadata: disk=ssd}"),
+     ""},
+
+    /* ---- mounts ---- */
+    {.name = "no mount", MOUNTS("logs:/logs"), MOVED},
+    {.name = "another volume", MOUNTS("other:/data, logs:/logs"), MOVED},
+    {.name = "another target", MOUNTS("data:/srv, logs:/logs"), MOVED},
+    {.name = "read-only", MOUNTS("'data:/data:ro', logs:/logs"), MOVED},
+    {.name = "an anonymous volume", MOUNTS("/data, logs:/logs"), MOVED},
+    {.name = "a directory of the project", MOUNTS("./rows:/data, logs:/logs"), MOVED},
+    {.name = "a directory of the host", MOUNTS("/srv/x:/data, logs:/logs"), MOVED},
+    {.name = "a tmpfs", MOUNTS("{type: tmpfs, target: /data}, logs:/logs"), MOVED},
+    {.name = "two volumes swapped",
+     MOUNTS("logs:/data, data:/logs"),
+     MOVED "|mounts --force *name: systemd-shop-logs*"},
+    {.name = "another directory of the host",
+     WEB("volumes: [/srv/b:/data]"),
+     "mounts --force *is in /srv/a*restore that mount*",
+     .before = WEB("volumes: [/srv/a:/data]")},
+    {.name = "a tmpfs over the data",
+     DB("tmpfs: /data/pg"),
+     "mounts --force *the new mount at /data/pg hides a part*"},
+    {.name = "a read-only mount over the data",
+     MOUNTS(DATA ", logs:/logs, '/srv:/data/pg:ro'"),
+     "mounts --force *hides a part*"},
+    {.name = "another PGDATA",
+     ENV(PASSWORD ", PGDATA: /data/18"),
+     "mounts --force *no longer name /data/pg*|*new data directory /data/18*"},
+    {.name = "a data directory in the command", DB("command: serve --datadir /srv"), ASTRAY "|" ASTRAY},
+    {.name = "a data directory in the entrypoint", DB("entrypoint: serve --datadir /srv"), ASTRAY "|" ASTRAY},
+    {.name = "another working directory",
+     DB("working_dir: /tmp"),
+     "mounts --force *leaves its working directory /data*",
+     .before = DB("working_dir: /data")},
+    {.name = "a unit that is no container",
+     SHOP(BOTH),
+     "mounts --force *has data, and is no container*",
+     .is_plain_unit = true},
+    {.name = "other driver_opts",
+     PROJECT("shop", BOTH, "data: {driver_opts: {type: tmpfs, device: tmpfs}}"),
+     "volume-files --force shop-db.service: the volume data gets other driver_opts*"},
+    {.name = "other labels of a volume",
+     PROJECT("shop", BOTH, "data: {labels: {a: b}}"),
+     "volume-files warning *keeps its old labels"},
+
+    /* ---- databases ---- */
+    {.name = "a major version",
+     DB("image: postgres:18"),
+     "databases --force *postgres:17 has written its data, which postgres:18*"},
+    {.name = "a tag without a version",
+     DB("image: postgres:trixie"),
+     "databases --force *postgres:alpine has written*",
+     .before = DB("image: postgres:alpine")},
+    {.name = "a version with two numbers",
+     DB("image: mariadb:11.8"),
+     "databases --force *mariadb:11.4 has written*",
+     .before = DB("image: mariadb:11.4.2")},
+    {.name = "the host name of RabbitMQ",
+     DB("image: rabbitmq:4, hostname: b"),
+     "databases --force *add \"hostname: a\"*",
+     .before = DB("image: rabbitmq:4, hostname: a")},
+    {.name = "a built minor version",
+     BUILT("A: b"),
+     "",
+     .before = BUILT(""),
+     .image = POSTGRES("17.2", "/data"),
+     .image_before = POSTGRES("17.1", "/data")},
+    {.name = "a built major version",
+     BUILT("A: b"),
+     "databases --force *postgres:17 has written its data, which postgres:18*",
+     .before = BUILT(""),
+     .image = POSTGRES("18.0", "/data"),
+     .image_before = POSTGRES("17.1", "/data")},
+    {.name = "a built image with another PGDATA",
+     BUILT("A: b"),
+     "mounts --force *no longer name /data *|*new data directory /data/new*",
+     .before = BUILT(""),
+     .image = POSTGRES("17.1", "/data/new"),
+     .image_before = POSTGRES("17.1", "/data")},
+
+    /* ---- writers ---- */
+    {.name = "a second writer",
+     WEB("volumes: [data:/data]"),
+     "writers --force shop-web.service: *has the data of db*"},
+    {.name = "a second writer by the volume's path",
+     WEB("volumes: ['/var/lib//containers/./storage/volumes/systemd-shop-data/_data:/a']"),
+     "writers --force *has the data of db*"},
+    {.name = "replicas with data",
+     DB("scale: 2, x-fleet: {}"),
+     "orphans*|protections*|writers --force *its replicas write*shop-data*|writers --force *its replicas "
+     "write*shop-logs*"},
+    {.name = "data on all machines",
+     WEB("volumes: [other:/data], deploy: {mode: global}"),
+     "writers --force *runs on all machines*",
+     .before = WEB("volumes: [other:/data]")},
+    {.name = "the return of a service",
+     SHOP(BOTH),
+     GETS "the volume systemd-shop-data on node1*|" GETS "*shop-logs*",
+     .is_destroyed = true},
+    {.name = "another service on left data",
+     SHOP("web: {<<: *web, volumes: [/srv/a/part:/srv]}"),
+     GETS "/srv/a/part*",
+     .before = MOUNTS("/srv/a:/data"),
+     .is_destroyed = true},
+    {.name = "a return without the data",
+     MOUNTS("other:/data"),
+     "left-data --force *it returns without the data*systemd-shop-*",
+     .is_destroyed = true},
+    {.name = "a new service beside left data",
+     SHOP("cache: {image: cache:1, volumes: [other:/data]}"),
+     "",
+     .is_destroyed = true},
+
+    /* ---- settings ---- */
+    {.name = "no mirror",
+     DB("x-fleet: {}"),
+     "protections --force shop-db.service: it loses x-fleet: {MirrorIntervalSec: *1h*"},
+    {.name = "no failover",
+     SHOP(BOTH),
+     "protections --force *{FailoverMaxLossSec*",
+     .before = DB("x-fleet: {" MIRROR ", FailoverMaxLossSec: 2h}")},
+    {.name = "no lease",
+     SHOP(BOTH),
+     "protections --force *{OnDisconnect*",
+     .before = WEB("x-fleet: {OnDisconnect: stop}")},
+    {.name = "no allow-list",
+     SITE(""),
+     "protections --force *{PublishAllow*",
+     .before = SITE("PublishAllow: 192.0.2.1")},
+    {.name = "no password",
+     SITE(""),
+     "protections --force *{PublishPassword*",
+     .before = SITE("PublishPassword: staff")},
+    {.name = "a job",
+     DB("deploy: {mode: replicated-job}, x-fleet: {}"),
+     "protections*|placement --force *no longer sticky*Sticky*yes*"},
+    {.name = "not sticky", DB("x-fleet: {Sticky: no}"), "protections*|placement --force *without its data*"},
+    {.name = "a new name and a new placement",
+     PG("x-fleet: {" MIRROR ", MachineOf: web}"),
+     RENAMED "|placement --force *away from the data of shop-db*"},
+    {.name = "a variable that is gone",
+     WEB("user: '${WHO:-root}'"),
+     "inputs --force shop-web.service: it was applied with WHO,*",
+     .before = WEB("user: '${WHO:-root}'"),
+     .env_before = "DB_PASSWORD=s3cret-one\nWHO=www"},
+    {.name = "a file that is not named",
+     SHOP(BOTH),
+     "inputs --force shop-web.service: it was applied with more.yaml,*",
+     .more_before = "services: {web: {user: www}}"},
+    {.name = "the same file with other keys",
+     SHOP(BOTH),
+     "",
+     .more = "services: {web: {user: app}}",
+     .more_before = "services: {web: {user: www}}"},
+
+    /* ---- secrets ---- */
+    {.name = "no secret", ENV(PGDATA), LOST},
+    {.name = "an empty secret", ENV("PASSWORD: '', " PGDATA), LOST},
+    {.name = "one of two equal secrets",
+     ENV("TOKEN: '${DB_PASSWORD}', " PGDATA),
+     LOST,
+     .before = ENV(PASSWORD ", TOKEN: '${DB_PASSWORD}', " PGDATA)},
+    {.name = "a new name and a new password",
+     PG("environment: {PASSWORD: s3cret-new, " PGDATA "}"),
+     RENAMED "|lost-secrets --force --update-credentials shop-pg.service: it loses the secret*"},
+    {.name = "another password",
+     SHOP(BOTH),
+     "changed-secrets --update-credentials shop-db.service: PASSWORD differs*|changed-secrets*URL differs*",
+     .env = "DB_PASSWORD=s3cret-two"},
+    {.name = "a URL without its password",
+     WEB("environment: {URL: 'postgres://db/a'}"),
+     "changed-secrets --update-credentials *URL differs*"},
+    {.name = "another URL, whose password is not set",
+     WEB("environment: {URL: 'postgres://shop:${NO_PASSWORD}@db/b'}"),
+     "changed-secrets --force *URL has changed, but keeps*NO_PASSWORD is not set*"},
+    {.name = "a variable that is not set",
+     ENV(PASSWORD ", " PGDATA ", COLOR: '${COLOR}'"),
+     "missing-secrets error *${COLOR:-DEFAULT}"},
+    {.name = "a password that is not set",
+     ENV(PASSWORD ", " PGDATA ", TOKEN: '${TOKEN}'"),
+     "missing-secrets error *set-credential shop-db.TOKEN"},
+    {.name = "a password with a default",
+     ENV(PASSWORD ", " PGDATA ", TOKEN: '${TOKEN:-dev}'"),
+     "missing-secrets warning *gets a default*"},
+
+    /* ---- services ---- */
+    {.name = "a new name", PG(""), RENAMED},
+    {.name = "a new name and another volume", PG("volumes: [other:/data, logs:/logs]"), RENAMED "|" MOVED},
+    {.name = "replicas",
+     WEB("scale: 2"),
+     "orphans --prune shop-web@.service: shop-web.service is replaced by*"},
+    {.name = "a profile",
+     DB("profiles: [x]"),
+     "orphans --prune -: shop-db.service has no active service*its data stays*"},
+    {.name = "a service without data goes",
+     SHOP("db: *db"),
+     "orphans --prune -: shop-web.service has no active service in the file any more: *"},
+    {.name = "a new project name", PROJECT("store", BOTH, VOLUMES), TWIN},
+    {.name = "a new project name in another directory",
+     PROJECT("store", BOTH, VOLUMES),
+     TWIN,
+     .path = "sub/compose.yaml"},
+    {.name = "another project of another repository",
+     PROJECT("store", BOTH, VOLUMES),
+     "",
+     .url = "rival/site"},
+    {.name = "another repository", SHOP(BOTH), CLAIMED " of another repository*", .url = "rival/site"},
+    {.name = "a claim hides its orphans", SHOP("db: *db"), CLAIMED, .url = "rival/site"},
+    {.name = "a forced claim shows them",
+     SHOP("db: *db"),
+     CLAIMED "|orphans --prune*",
+     .url = "rival/site",
+     .is_forced = true},
+    {.name = "--force for a claim accepts no loss",
+     DB("image: postgres:18"),
+     CLAIMED "|databases error *until you have a dump",
+     .url = "rival/site",
+     .is_forced = true},
+    {.name = "a claim names the lines that go",
+     SHOP(BOTH),
+     CLAIMED "|protections warning *its unit's line User=www",
+     .before = WEB("user: www"),
+     .url = "rival/site"},
+    {.name = "a preview with the original's port",
+     WEB("ports: ['81:80']"),
+     "preview-ports --force pr-1-shop-web.service: *port 81,*",
+     .before = WEB("ports: ['81:80']"),
+     .as = "pr-1"},
+    {.name = "a preview with another port",
+     WEB("ports: ['82:80']"),
+     "",
+     .before = WEB("ports: ['81:80']"),
+     .as = "pr-1"},
+};
+
+/* ---- commands ---- */
+
+/* "fleetctl apply", up to the point at which it would send its request. */
+struct command {
+    struct ctl ctl;
+    struct apply_files files;
+    struct compose *compose;
+};
+
+static void command_done(struct command *command)
+{
+    apply_files_done(&command->files);
+    compose_free(command->compose);
+    builds_done(&command->ctl);
+    ctl_done(&command->ctl);
+}
+
+static void write_file(const char *directory, const char *name, const char *text)
+{
+    _cleanup_(freep) char *path = xasprintf("%s%s", directory, name);
+    FILE *file = fopen(path, "w");
+
+    assert_non_null(file);
+    fprintf(file, "%s\n", text);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void write_checkout(const char *url, const char *path, const char *text, const char *env,
+                           const char *more)
+{
+    _cleanup_(freep) char *config = xasprintf("[remote \"origin\"]\nurl = https://git.test/%s.git", url),
+                          *directory = local_file_template_path(path, "");
+
+    unlink("compose.yaml");
+    write_file(".git/", "config", config);
+    write_file("", path, text);
+    write_file(directory, ".env", env ?: "DB_PASSWORD=s3cret-one");
+    write_file(directory, "more.yaml", more ?: "");
+}
+
+/* Gives db the record of a build. */
+static void record_image(struct compose *c, const char *image)
+{
+    _cleanup_(json_decrefp) json_t *settings = json_loads(image, 0, NULL);
+    const struct compose_unit *db = name_map_get(&c->edit.after, "shop-db.service");
+
+    assert_non_null(settings);
+    unit_file_remove(db->file, XFLEET_SECTION, RECORD_DATABASE);
+    unit_file_remove(db->file, XFLEET_SECTION, RECORD_DATA_PATH);
+    programs_record_image(&c->project, settings, db->file);
+}
+
+/* Returns whether the edit is complete. Otherwise, a guard of the file has refused it. */
+static bool survey(struct command *command, const struct compose_cluster *cluster, const char *path,
+                   bool has_more)
+{
+    const char *const paths[] = {path, "more.yaml"};
+    const struct strlist args = {.items = (char **)paths, .count = has_more ? 2 : 1};
+
+    builds_set_mode(&command->ctl, BUILDS_CHECK);
+    command->compose = compose_new(&command->ctl, cluster);
+    if (compose_read(command->compose, &command->files, &args) < 0) {
+        assert_true(command->compose->is_refused);
+        return false;
+    }
+    compose_survey(command->compose);
+    assert_int_equal(command->compose->result, 0);
+    return true;
+}
+
+/* ---- the cluster ---- */
+
+static const struct row *current;
+static const struct command *applied;
+
+static json_t *get_revision(const char *name)
+{
+    const struct compose_unit *unit = name_map_get(&applied->compose->edit.after, name);
+    _cleanup_(freep) char *text = unit != NULL ? unit_file_serialize(unit->file, NULL) : NULL;
+
+    if (current->is_plain_unit && streq(name, "shop-db.service"))
+        return json_pack("{s:s}", "unitFile", "[Service]\nExecStart=/bin/db\nStateDirectory=db\n");
+    return text != NULL ? json_pack("{s:s}", "unitFile", text) : NULL;
+}
+
+static json_t *get_application(void)
+{
+    json_t *units = json_array();
+
+    NAME_MAP_FOREACH (struct compose_unit, unit, &applied->compose->edit.after)
+        json_array_append_new(units, json_string(unit->name));
+    return json_pack("{s:s, s:s, s:s, s:s, s:o}", "id", "1", "name", "shop", "directory",
+                     applied->files.directories.items[0], "repository", applied->compose->marks, "units",
+                     units);
+}
+
+static json_t *get_credentials(void)
+{
+    json_t *credentials = json_array();
+
+    NAME_SET_FOREACH (name, &applied->compose->missing)
+        json_array_append_new(credentials, json_pack("{s:s, s:s}", "name", name->name, "state", "set"));
+    return credentials;
+}
+
+static bool asks_for(const char *query, const struct compose_unit *unit)
+{
+    _cleanup_(freep) char *value = xstrdup(strchr(query, '=') + 1);
+    char *to = value;
+
+    for (const char *from = value; *from != '\0'; from++) {
+        const bool is_escaped = *from == '%';
+
+        *to++ = (char)(is_escaped ? strtol((char[]){from[1], from[2], '\0'}, NULL, 16) : *from);
+        from += is_escaped ? 2 : 0;
+    }
+    *to = '\0';
+    if (str_has_prefix(query, "unit="))
+        return streq(value, unit->name);
+    return state_overlaps(&unit->rules->state.written, &(struct strlist){.items = &value, .count = 1});
+}
+
+static json_t *get_homes(const char *query)
+{
+    json_t *homes = json_array();
+
+    NAME_MAP_FOREACH (struct compose_unit, unit, &applied->compose->edit.after)
+        if (current->is_destroyed && asks_for(query, unit))
+            json_array_append_new(homes, json_pack("{s:s, s:s, s:o}", "unit", unit->name, "hostname", "node1",
+                                                   "leftData", ctl_api_array(&unit->rules->state.written)));
+    return json_pack("{s:o}", "homes", homes);
+}
+
+static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret, struct err *err)
+{
+    char name[256];
+
+    if (str_has_prefix(path, "homes?"))
+        *ret = get_homes(path + strlen("homes?"));
+    else if (streq(path, "credentials"))
+        *ret = get_credentials();
+    else if (current->is_destroyed)
+        *ret = NULL;
+    else if (streq(path, "applications"))
+        *ret = json_pack("[o]", get_application());
+    else if (streq(path, "applications/1"))
+        *ret = get_application();
+    else if (sscanf(path, "history/%255[^?]", name) == 1)
+        *ret = get_revision(name);
+    else
+        fail_msg("unknown request: %s", path);
+    return *ret != NULL ? 0 : -ENOENT;
+}
+
+static int read_file(struct ctl *ctl, const struct unit_file *unit, const char *name, struct strbuf *ret,
+                     struct err *err)
+{
+    const struct project_file *file = name_map_get(&applied->compose->project.files, name);
+
+    if (file != NULL)
+        strbuf_add(ret, file->content.text);
+    return 0;
+}
+
+static int has_value(struct ctl *ctl, const char *name, const char *value, struct err *err)
+{
+    const struct project_credential *credential = name_map_get(&applied->compose->project.credentials, name);
+    _cleanup_(freep) char *stored = base64_from_bytes(credential->value, strlen(credential->value));
+
+    return streq(stored, value);
+}
+
+static const struct compose_cluster cluster = {.get = get, .read_file = read_file, .has_value = has_value};
+
+/* ---- the table ---- */
+
+static char *describe(const struct finding *finding)
+{
+    static const char *const severities[] = {
+        [SEVERITY_REMARK] = " remark", [SEVERITY_WARNING] = " warning", [SEVERITY_ERROR] = " error"};
+    const unsigned by = finding->overruled_by;
+
+    return xasprintf(
+        "%s%s%s%s%s %s: %s%s%s", finding->check, by == CONSENT_NONE ? severities[finding->severity] : "",
+        (by & CONSENT_FORCE) != 0 ? " --force" : "", (by & CONSENT_PRUNE) != 0 ? " --prune" : "",
+        (by & CONSENT_UPDATE_CREDENTIALS) != 0 ? " --update-credentials" : "", finding->unit ?: "-",
+        finding->what, finding->remedy != NULL ? ": " : "", finding->remedy ?: "");
+}
+
+static void judge(const struct row *row, struct findings *ret)
+{
+    _cleanup_(command_done) struct command first = {0}, second = {.ctl.options.force = row->is_forced};
+    const char *path = row->path ?: "compose.yaml";
+    bool is_complete;
+
+    write_checkout("acme/shop", "compose.yaml", row->before ?: SHOP(BOTH), row->env_before, row->more_before);
+    assert_true(survey(&first, NULL, "compose.yaml", row->more_before != NULL));
+    if (row->image_before != NULL)
+        record_image(first.compose, row->image_before);
+    current = row;
+    applied = &first;
+
+    write_checkout(row->url ?: "acme/shop", path, row->after, row->env, row->more);
+    second.ctl.options.as = xstrdup(row->as);
+    is_complete = survey(&second, &cluster, path, row->more != NULL);
+    if (row->image != NULL)
+        record_image(second.compose, row->image);
+    guards_judge(&second.compose->edit, GUARDS_OF_FILE, ret);
+    if (is_complete)
+        guards_judge(&second.compose->edit, GUARDS_OF_UNITS, ret);
+    applied = NULL;
+}
+
+static void an_edit_has_its_findings(void **state)
+{
+    const struct row *row = *state;
+    _cleanup_(findings_done) struct findings findings = {0};
+    _cleanup_(strlist_done) struct strlist patterns = {0};
+    bool is_as_expected;
+
+    judge(row, &findings);
+    strlist_add_split(&patterns, row->expected, '|');
+    is_as_expected = findings.count == patterns.count;
+    for (size_t i = 0; i < findings.count; i++) {
+        _cleanup_(freep) char *line = describe(&findings.items[i]);
+
+        printf("%s\n", line);
+        is_as_expected = is_as_expected && fnmatch(patterns.items[i], line, 0) == 0;
+    }
+    if (!is_as_expected)
+        fail_msg("%s: expected \"%s\"", row->name, row->expected);
+}
+
+static bool has_row(const char *guard)
+{
+    _cleanup_(freep) char *word = xasprintf("%s ", guard);
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        if (strstr(rows[i].expected, word) != NULL)
+            return true;
+    return false;
+}
+
+static void each_guard_has_a_row(void **state)
+{
+    for (size_t i = 0; guards_name(i) != NULL; i++)
+        if (!has_row(guards_name(i)))
+            fail_msg("no row expects a finding of %s", guards_name(i));
+}
+
+static struct strlist checkout;
+
+static int make_checkout(void **state)
+{
+    static const char *const variables[] = {
+        "DB_PASSWORD", "NO_PASSWORD", "TOKEN", "COLOR", "WHO", "COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(variables); i++)
+        unsetenv(variables[i]);
+    strlist_add(&checkout, "/tmp/test-compose-guards-XXXXXX");
+    if (mkdtemp(checkout.items[0]) == NULL || chdir(checkout.items[0]) < 0)
+        return -1;
+    return mkdir(".git", 0700) < 0 || mkdir("sub", 0700) < 0;
+}
+
+static int remove_checkout(void **state)
+{
+    addon_directories_remove(&checkout);
+    return 0;
+}
+
+int main(void)
+{
+    struct CMUnitTest tests[ARRAY_SIZE(rows) + 1] = {cmocka_unit_test(each_guard_has_a_row)};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        tests[i + 1] = (struct CMUnitTest){
+            .name = rows[i].name, .test_func = an_edit_has_its_findings, .initial_state = (void *)&rows[i]};
+    return cmocka_run_group_tests(tests, make_checkout, remove_checkout);
+}
