@@ -38,7 +38,11 @@ static bool is_target(const struct planner *p, const struct survey *host)
 
 unsigned setup_level_of(const char *version)
 {
-    return strverscmp(version, "3.2") >= 0 ? 14 : strverscmp(version, "3.1") >= 0 ? 13 : 12;
+    if (strverscmp(version, "3.3") >= 0)
+        return 15;
+    if (strverscmp(version, "3.2") >= 0)
+        return 14;
+    return strverscmp(version, "3.1") >= 0 ? 13 : 12;
 }
 
 bool setup_refuses_restart(const json_t *members, const char *machine_id)

@@ -48,6 +48,7 @@ static const struct feature_level levels[] = {
             "activated units that wait for jobs; switchovers; the return of a failed move; move --kept; "
             "RestrictServices=, PrivatePorts= and private_ports=all; ReplicatedState=; RebootDelaySec=; "
             "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
+    [15] = {"3.3.0", "rollouts that judge published URLs"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -18,7 +18,7 @@
  * - Let level_of_command() return N for the commands that need it.
  * - Give new fields of SnapshotHeader (protocol/fleet.proto) higher numbers than all existing ones. An older
  *   version computes the snapshot's checksum with unknown fields last. */
-#define FEATURE_LEVEL 14u /* Of this version. */
+#define FEATURE_LEVEL 15u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
 #define FEATURE_LEVEL_SECURE 1u
 #define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
@@ -160,6 +160,8 @@
 #define FEATURE_LEVEL_LASTING_HANDOVERS 14u
 /* After a restore, a boot does not end the wait of a new unit for its data. */
 #define FEATURE_LEVEL_LASTING_DOUBTS 14u
+/* Machines request the published URLs from their copies, and rollouts judge the responses. */
+#define FEATURE_LEVEL_URL_VERDICTS 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */
