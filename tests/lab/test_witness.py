@@ -26,7 +26,8 @@ def test_a_witness_only_votes(cluster: Cluster) -> None:
 
     home.power_cut()
     wait_until(lambda: ask(cluster, "events", "--kind=unit.failed-over"), 120, "the failover")
-    wait_until(lambda: problem(cluster, "mirror-behind"), 120, "the lack of a mirror", accept=lambda why: "cordoned" in why)
+    wait_until(lambda: problem(cluster, "mirror-behind"), 120, "the lack of a mirror",
+               accept=lambda why: "no other machine can take" in why)
     assert not copies(witness)
     home.boot()
     check_failover(cluster, home, mirror)
