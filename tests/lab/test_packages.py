@@ -56,8 +56,8 @@ def assert_host_is_watched(host: Host) -> None:
 
 
 def cited_documents() -> set[str]:
-    """The paths under /usr/share/doc that the manuals and the guide name."""
-    pages = [*TOP.glob("man/*.[1-8]"), *TOP.glob("docs/guide/*.md")]
+    """The paths under /usr/share/doc that the manuals, the guide and the reference name."""
+    pages = [*TOP.glob("man/*.[1-8]"), *TOP.glob("docs/guide/*.md"), *TOP.glob("docs/reference/*.md")]
     texts = (page.read_text().replace("\\-", "-") for page in pages)
     return {path for text in texts for path in re.findall(r"/usr/share/doc/fleet[\w/@.-]*\w", text)}
 
