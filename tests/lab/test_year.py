@@ -15,7 +15,7 @@ from year.play import Year
 from year.site import HERE, Site
 
 TOPIC = "year"
-NEEDS = Needs(hosts=5, own_disks=True, deadline_s=3600)  # Three servers, one to replace a server, and the world outside.
+NEEDS = Needs(hosts=5, own_disks=True, deadline_s=5400)  # Three servers, one to replace a server, and the world outside.
 RELEASE_3_1_0 = "db375a6d"
 
 

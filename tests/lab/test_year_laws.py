@@ -3,21 +3,25 @@
 
 from __future__ import annotations
 
+import re
+
 from testing import Needs, lab_test
 from year import laws
 from year.acts import ACTS
 from year.draw import draw, parse
 from year.expected import EXPECTED
 from year.site import HERE
+from year.visitor import SITES
 
 TOPIC = "year"
 SHARED = True
 NEEDS = Needs(hosts=1)
 
 
-def visits(marks: str) -> list[laws.Visit]:
-    """One visit every 10 s, named by its number. "+" is acknowledged."""
-    return [laws.Visit(10 * n, 10 * n + 1, "shop", str(n), 200 if mark == "+" else 500, "") for n, mark in enumerate(marks)]
+def visits(marks: str, site: str = "shop", interval_s: int = 10) -> list[laws.Visit]:
+    """Each visit takes 1 s, and is named by its number. "+" is acknowledged."""
+    return [laws.Visit(interval_s * n, interval_s * n + 1, site, str(n), 200 if mark == "+" else 500, "")
+            for n, mark in enumerate(marks)]
 
 
 @lab_test(tier="long")
@@ -38,7 +42,83 @@ def test_outages() -> None:
     long = "+" + "-" * 13
     for marks, alerts_at, count in [(long[:-1], [0], 0), (long, [0], 1), (long, [130], 0), (long, [9, 131], 1),
                                     ("--+" * 5, [999], 1), ("------++++------", [999], 0), (f"{long}+++{long}", [20], 1)]:
-        assert len(laws.silent_outages(visits(marks), alerts_at)) == count, (marks, alerts_at)
+        alerts = [(at, "[fleet] ERROR: shop-web.service has failed on node1") for at in alerts_at]
+        assert len(laws.silent_outages(visits(marks), alerts, [])) == count, (marks, alerts_at)
+
+
+@lab_test(tier="long")
+def test_an_alert_must_name_the_site() -> None:
+    """The shop runs on node1."""
+    for alert, is_silent in [
+        ("WARNING: node2 is low on disk space: only 50 MiB are free for /var/lib (try: fleetctl ssh node2 df -h)", True),
+        ("ERROR: node2 is lost: it does not respond", True),
+        ("ERROR: node10 is lost: it does not respond", True),
+        ("WARNING: the clock of node2 is wrong: it is 5s behind node1", True),
+        ("WARNING: requests to blog-web@.service fail: https://blog.test: 57 of 60 have failed at the proxy on node1", True),
+        ("ERROR: wiki.service has failed on node1: exit status 1", True),
+        ("ERROR: old-shop-web.service has failed on node2: exit status 1", True),
+        ("WARNING: wiki.service lacks a credential: postgres.url.shop has no value", True),
+        ("ERROR: node1 is lost: it does not respond", False),
+        ("ERROR: systemd is unreachable on node1 (try: fleetctl ssh node1 journalctl -e -u fleetd.service)", False),
+        ("ERROR: shop-web.service has no machine", False),
+        ("ERROR: node2 is lost: it has shop-web@1.service", False),
+        ("ERROR: https://shop.test is down", False),
+        ("ERROR: shop/ is degraded", False),
+    ]:
+        assert bool(laws.silent_outages(visits("-" * 13), [(60, f"[fleet] {alert}")], ["node1"])) == is_silent, alert
+
+
+@lab_test(tier="long")
+def test_lost_requests() -> None:
+    """One visit a second. The result is the number of lost requests in each outage."""
+    step = laws.Interruption
+    brief_outage = "++" + "-" * 15 + "++++"
+    assert laws.serves(visits(brief_outage, interval_s=1)), "the site serves again in time, so only this law notices"
+    rows: list[tuple[str, str, list[laws.Interruption], list[int]]] = [
+        ("shop", "++++", [], []),
+        ("shop", brief_outage, [], [15]),  # As if a restart of fleetd took the site down.
+        ("notes", "++-++++", [], [1]),  # As if a release of a Compose file lost a request.
+        ("shop", "-+-++++-", [], [2, 1]),
+        ("shop", brief_outage, [step("shop", 2, 17)], []),
+        ("shop", brief_outage, [step("blog", 2, 17)], [15]),
+        ("shop", brief_outage, [step("shop", 2, 10)], [6]),
+        ("shop", brief_outage, [step("shop", 6, 17)], [3]),
+        ("shop", brief_outage, [step("shop", 2, 5), step("shop", 10, 17)], [3]),
+        ("shop", "-+", [step("shop", 0.5, 9)], []),  # The request was under way when the step began.
+    ]
+    for site, marks, interruptions, lost in rows:
+        found = laws.lost_requests(visits(marks, site, 1), interruptions)
+        assert list(map(len, found)) == lost, (site, marks, interruptions)
+
+
+@lab_test(tier="long")
+def test_what_an_absent_host_interrupts() -> None:
+    def interrupted(absence: laws.Absence) -> str:
+        units = [[f"{name}.service" for name in names.split()] for names in (there, elsewhere)]
+        sites = laws.interrupted_sites(absence, units[0], units[1], is_needed_for_commits)
+        return " ".join(site for site in SITES if site in sites)
+
+    everything = "shop blog notes"
+    for there, elsewhere, is_needed_for_commits, drain, shutdown, power_cut in [
+        ("publish-proxy postgres-member@1 alerts shop-report", "address shop-web", False, "", "", ""),
+        ("address", "", False, everything, everything, everything),
+        ("postgres-member@1", "", True, "", "shop blog", "shop blog"),
+        ("notes-web", "shop-web", False, "", "notes", "notes"),
+        ("shop-web blog-db-new", "blog-web@1 blog-web@2", False, "", "shop blog", "shop blog"),
+        ("blog-web@1", "blog-web@2", False, "", "", "blog"),
+        ("blog-web@1 blog-web@2", "postgres-member@1", False, "", "blog", "blog"),
+    ]:
+        assert (interrupted("drain"), interrupted("shutdown"), interrupted("power-cut")) == (drain, shutdown, power_cut), there
+
+
+@lab_test(tier="long")
+def test_each_site_is_tried() -> None:
+    """Three seeds give each site a good release, a broken one and a power cut."""
+    script = "".join(draw(ACTS, seed) for seed in (1, 2, 3))
+    for site in ("shop", "blog", "notes"):
+        assert site in SITES
+        for act in ("release", "release-broken", "power-cut"):
+            assert re.search(rf"^{act} {site}\b", script, re.MULTILINE), (act, site)
 
 
 @lab_test(tier="long")
@@ -81,7 +161,10 @@ def test_the_draw() -> None:
 
 @lab_test(tier="long")
 def test_scripts() -> None:
-    assert all(entry.act in ACTS for entry in EXPECTED)
+    for entry in EXPECTED:
+        name, *arguments = entry.act.split()
+        assert len(arguments) <= len(ACTS[name].choices), entry.act
+        assert all(word in words for word, words in zip(arguments, ACTS[name].choices)), entry.act
     assert all(parse(ACTS, path.read_text()) for path in (HERE / "scripts").iterdir())
     for line in ("holiday", "release", "release wiki", "rename now", "rename + rename", "move shop +",
                  "move shop + rename + rename"):

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 import shutil
 import subprocess
@@ -15,17 +16,23 @@ import updates
 from docker import give_docker
 from lab import Host
 from year.draw import Act
-from year.judge import RECOVER_S, SERVE_S, Judge
+from year.judge import RECOVER_S, SERVE_S, Command, Judge
+from year.laws import POSTGRES_SITES
 from year.site import holds_within
 from year.visitor import SITES
 
 ACTS: dict[str, Act] = {}
 HOSTS = (*SITES, "leader", "primary")  # See Site.host().
-RELEASES = ("release shop", "release blog")
+RELEASES = tuple(f"release {site}" for site in SITES)
 TIMER = "[Timer]\nOnCalendar={}\nAccuracySec=1s\n[X-Fleet]\nUpdateWatchSec=1s\n"
 POSTS = "upper/var/lib/private/posts"  # In Host.dir.
 JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
 CONNECT = "fleetctl run -q --like=postgres-admin connect"
+PEER = "[Service]\nExecStart=/bin/sh %Y/peer.sh\n[X-Fleet]\nReplicas=3\nConflicts=blog-peer@*\nAnnounce=8002\nUpdateWatchSec=1s\n"
+PEER_SCRIPT = """\
+until [ "$(getent ahostsv4 all.blog-peer.fleet.internal | grep -c STREAM)" = 3 ]; do sleep 1; done
+exec socat TCP-LISTEN:8002,reuseaddr,fork PIPE
+"""
 
 
 def act(*choices: Sequence[str], overlaps: Sequence[str] = (),
@@ -39,12 +46,16 @@ def act(*choices: Sequence[str], overlaps: Sequence[str] = (),
 # Steps that several acts share.
 
 @contextmanager
-def blog_with(judge: Judge, files: dict[str, str], may_fail: bool = False) -> Iterator[None]:
+def blog_with(judge: Judge, files: dict[str, str], may_fail: bool = False) -> Iterator[Command]:
+    """A change of the database interrupts the blog, because its old copy stops first."""
+    interrupted = ["blog"] if any(name.startswith("blog-db") for name in files) else []
     for name, text in files.items():
         judge.site.write(f"blog/{name}", text)
-    judge.run("fleetctl apply blog/", may_fail)
-    yield
-    judge.run(f"(cd blog; rm {' '.join(files)}; find -type d -empty -delete); fleetctl apply --prune blog/")
+    with judge.interrupting(*interrupted):
+        command = judge.run("fleetctl apply blog/", may_fail)
+    yield command
+    with judge.interrupting(*interrupted):
+        judge.run(f"(cd blog; rm {' '.join(files)}; find -type d -empty -delete); fleetctl apply --prune blog/")
 
 
 def database_drop_in(judge: Judge, text: str) -> dict[str, str]:
@@ -116,31 +127,29 @@ def database_port_taken(host: Host) -> Iterator[None]:
 
 # Releases.
 
-@act(SITES, overlaps=["change-leader"])
+@act(SITES, overlaps=["change-leader"], seeds="112233")
 def release(judge: Judge, site: str) -> None:
     judge.site.good_version[site] = judge.site.build(site)
-    with judge.undisturbed(site), judge.running(judge.site.prepare_release(site, judge.site.good_version[site])):
+    with judge.running(judge.site.prepare_release(site, judge.site.good_version[site])):
         judge.meanwhile()
     require_version(judge, site)
 
 
-@act(SITES, seeds="13")
+@act(SITES)
 def rollback(judge: Judge, site: str) -> None:
-    with judge.undisturbed(site):
-        judge.run(judge.site.prepare_release(site, judge.site.build(site)))
-        judge.run(f"fleetctl rollback {'shop/' if site == 'shop' else 'blog-web@'}")
-        require_version(judge, site)
-        revert(judge, site)
+    judge.run(judge.site.prepare_release(site, judge.site.build(site)))
+    judge.run(f"fleetctl rollback {'blog-web@' if site == 'blog' else f'{site}/'}")
+    require_version(judge, site)
+    revert(judge, site)
 
 
 @act(SITES, ["crash", "never-listens", "wrong-port", "unhealthy"], seeds="1223")
 def release_broken(judge: Judge, site: str, flaw: str) -> None:
-    with judge.undisturbed(site):
-        judge.require(2, release_flaw(judge, site, flaw) == 1, f"the release with the flaw '{flaw}' does not exit with 1")
-        revert(judge, site)
+    judge.require(2, release_flaw(judge, site, flaw) == 1, f"the release with the flaw '{flaw}' does not exit with 1")
+    revert(judge, site)
 
 
-@act(SITES, seeds="13")
+@act(SITES)
 def release_on_localhost(judge: Judge, site: str) -> None:
     release_broken(judge, site, "localhost")
 
@@ -156,7 +165,7 @@ def release_behind_redirect(judge: Judge) -> None:
     release_broken(judge, "blog", "redirect")
 
 
-@act(SITES, ["errors", "hangs-up"], seeds="23")
+@act(SITES, ["errors", "hangs-up"])
 def release_failing_later(judge: Judge, site: str, flaw: str) -> None:
     """The release passes its health check."""
     judge.rest(is_thorough=True)
@@ -172,40 +181,74 @@ def release_failing_later(judge: Judge, site: str, flaw: str) -> None:
 def release_broken_migration(judge: Judge) -> None:
     judge.site.write("shop/shop-report.timer.d/often.conf", "[Timer]\nOnCalendar=*:*:0/15\n")
     judge.run("fleetctl apply shop/")
-    with judge.undisturbed("shop"):
-        judge.require(2, release_flaw(judge, "shop", "migration") == 1, "a release whose migration fails does not exit with 1")
-        count = len(judge.site.get("shop", "/reports"))
-        judge.require(2, holds_within(RECOVER_S, lambda: judge.site.get("shop", "/reports")[count:]), "the timer has stopped")
-        judge.require(2, str(judge.site.last_version) not in judge.site.get("shop", "/reports"),
-                      "the timer has run the release whose migration has failed")
-        revert(judge, "shop")
+    judge.require(2, release_flaw(judge, "shop", "migration") == 1, "a release whose migration fails does not exit with 1")
+    count = len(judge.site.get("shop", "/reports"))
+    judge.require(2, holds_within(RECOVER_S, lambda: judge.site.get("shop", "/reports")[count:]), "the timer has stopped")
+    judge.require(2, str(judge.site.last_version) not in judge.site.get("shop", "/reports"),
+                  "the timer has run the release whose migration has failed")
+    revert(judge, "shop")
     judge.run("rm -r shop/shop-report.timer.d; fleetctl apply shop/")
 
 
 @act(seeds="23")
 def release_broken_database(judge: Judge) -> None:
     """Its old copy must stop first, and its rollout pauses."""
-    with blog_with(judge, database_drop_in(judge, "[Service]\nEnvironment=FLAW=crash\n"), may_fail=True):
+    crash = database_drop_in(judge, "[Service]\nEnvironment=FLAW=crash\n")
+    with judge.interrupting("blog"), blog_with(judge, crash, may_fail=True):
         judge.type_remedies("blog")
 
 
 @act()
 def rename(judge: Judge) -> None:
     old = judge.site.data_unit("blog")
-    judge.run(f"mv blog/{old} blog/{old.replace('.', '-new.')}; fleetctl apply --prune blog/")
+    with judge.interrupting("blog"):
+        judge.run(f"mv blog/{old} blog/{old.replace('.', '-new.')}; fleetctl apply --prune blog/")
     judge.site.saved_at = None  # Without --from, a restore finds only the snapshots with the unit's present name.
 
 
-@act(overlaps=["change-leader"], seeds="112233")
-def release_from_source(judge: Judge) -> None:
-    version = judge.site.good_version["notes"] = judge.site.build("notes")
-    assert judge.site.get("notes", f"/before-{version}", "-X", "POST"), "notes does not store a note"
-    written_at = time.monotonic()
-    with judge.running(judge.site.prepare_release("notes", version)):
-        judge.meanwhile()
-    require_version(judge, "notes")
-    require_round(judge, "notes", written_at)
-    judge.site.notes.add(f"before-{version}")
+@act(overlaps=["change-leader"])
+def release_stop_first(judge: Judge) -> None:
+    """As a Compose service does by default."""
+    path = "notes/compose.yaml"
+    text = (judge.site.files / path).read_text()
+    judge.site.write(path, re.sub(r" *UpdateOrder: .*\n", "", text))
+    with judge.interrupting("notes"):
+        release(judge, "notes")
+    judge.site.write(path, text)
+    revert(judge, "notes")
+
+
+@act(SITES)
+def release_slow_page(judge: Judge, site: str) -> None:
+    """An odd but good release."""
+    status = release_flaw(judge, site, "slow-page")
+    judge.require(2, status == 0, f"a release with a slow page exits with {status}")
+    judge.require(2, judge.site.get(site, "/") == str(judge.site.last_version), "the release with a slow page does not serve")
+    revert(judge, site)
+
+
+@act(seeds="13")
+def release_slow_start(judge: Judge) -> None:
+    """An odd but good release. For systemd, TimeoutSec= limits only the stop of such a service."""
+    slow = database_drop_in(judge, "[Service]\nTimeoutSec=10\nEnvironment=FLAW=slow-start\n")
+    with blog_with(judge, slow, may_fail=True) as command:
+        judge.require(2, command.status == 0, f"a release that listens after its TimeoutSec= exits with {command.status}")
+
+
+@act(seeds="12")
+def restart_peer(judge: Judge) -> None:
+    """Each replica listens only when it has found all three."""
+    def require_peers(occasion: str) -> None:
+        def silent() -> list[str]:
+            return [host.name for host in judge.site.servers if not host.run(["ss", "-Hltn", "sport 8002"]).stdout]
+
+        if not holds_within(SERVE_S, lambda: not silent()):
+            judge.require(2, False, f"after {occasion}, the replicas on {silent()} still wait for their peers")
+
+    with blog_with(judge, {"blog-peer@.service": PEER, "peer.sh": PEER_SCRIPT}):
+        require_peers("their first start")
+        judge.run("fleetctl restart blog-peer@2")
+        require_peers("a restart")
 
 
 @act(["pages", "web"])
@@ -222,10 +265,11 @@ def rename_in_compose(judge: Judge, name: str) -> None:
 
 # Passwords, certificates and alerts.
 
-@act(SITES, seeds="12")
+@act(POSTGRES_SITES, seeds="12")
 def change_database_password(judge: Judge, site: str) -> None:
     judge.run(f"printf %s $(openssl rand -hex 16) | fleetctl set-credential --no-restart postgres.password.{site}")
-    judge.run("fleetctl start postgres-admin; sleep 5")  # Until program.py has closed its old connections.
+    with judge.interrupting(site):
+        judge.run("fleetctl start postgres-admin; sleep 5")  # Until program.py has closed its old connections.
 
 
 @act(seeds="3")
@@ -241,9 +285,8 @@ def protect_and_roll_back(judge: Judge) -> None:
 @act()
 def store_expired_certificate(judge: Judge) -> None:
     judge.site.make_certificate("expired.pem", "-not_before 20200101000000Z -not_after 20210101000000Z")
-    with judge.undisturbed("shop"):
-        judge.run("fleetctl set-credential publish.own.team --file=expired.pem", may_fail=True)
-        judge.run("fleetctl set-credential publish.own.team --file=valid.pem")
+    judge.run("fleetctl set-credential publish.own.team --file=expired.pem", may_fail=True)
+    judge.run("fleetctl set-credential publish.own.team --file=valid.pem")
 
 
 @act(seeds="1")
@@ -268,7 +311,7 @@ def timer_hangs(judge: Judge) -> None:
 
 @act(SITES, overlaps=["release blog", "store-expired-certificate"])
 def console(judge: Judge, site: str) -> None:
-    with judge.running(f"fleetctl {'exec ' if site == 'shop' else 'run --like='}{judge.site.data_unit(site)} cat"):
+    with judge.running(f"fleetctl {'run --like=' if site == 'blog' else 'exec '}{judge.site.data_unit(site)} cat"):
         opened_by = time.monotonic() + 5
         judge.meanwhile()
         require_round(judge, site, opened_by)
@@ -277,7 +320,7 @@ def console(judge: Judge, site: str) -> None:
 @act(SITES, overlaps=["change-leader"])
 def move(judge: Judge, site: str) -> None:
     mirror, earlier = judge.site.mirror(site), judge.site.events("move.started")[-1:]
-    with judge.running(f"fleetctl move {mirror['unit']}"), judge.without(site):
+    with judge.interrupting(site), judge.running(f"fleetctl move {mirror['unit']}"), judge.without(site):
         holds_within(SERVE_S, lambda: judge.site.events("move.started")[-1:] != earlier, 0.5)
         judge.meanwhile()
     judge.require(4, judge.site.mirror(site)["home"] == mirror["mirror"], f"{mirror['unit']} has not moved to its mirror")
@@ -287,7 +330,7 @@ def move(judge: Judge, site: str) -> None:
 def move_to_taken_port(judge: Judge, role: str) -> None:
     home, mirror = judge.site.host("blog"), judge.site.mirror_host("blog")
     [target] = {mirror} if role == "mirror" else set(judge.site.servers) - {home, mirror}
-    with database_port_taken(target):
+    with database_port_taken(target), judge.interrupting("blog"):
         status = judge.run(f"fleetctl move {judge.site.data_unit('blog')} {target.name}", may_fail=True).status
         judge.require(2, status == 1, f"a move whose unit cannot start exits with {status}")
         judge.require_serving(2, "the failed move")
@@ -325,14 +368,15 @@ def empty_inbox(judge: Judge) -> None:
 def restore_deleted_posts(judge: Judge) -> None:
     have_backup(judge)
     judge.run(f"fleetctl exec {judge.site.data_unit('blog')} python3 -m sqlite3 /var/lib/posts/posts.db 'DELETE FROM posts'")
-    judge.restore(f"--replace {judge.site.data_unit('blog')}", ["posts"])
-    judge.require_serving(2, "the restore")
+    with judge.interrupting("blog"):
+        judge.restore(f"--replace {judge.site.data_unit('blog')}", ["posts"])
+        judge.require_serving(2, "the restore")
 
 
 @act(seeds="1")
 def restore_dropped_table(judge: Judge) -> None:
     have_backup(judge)
-    with judge.undisturbed("blog"):
+    with judge.interrupting("shop"):
         with judge.without("shop"):
             judge.run(f"{CONNECT} shop psql -c 'DROP TABLE orders'")
         judge.restore("--replace --database=shop", ["orders"])
@@ -342,25 +386,23 @@ def restore_dropped_table(judge: Judge) -> None:
 def require_saved_orders(judge: Judge, user: str, database: str) -> None:
     orders = judge.site.shell(f"{CONNECT} {user} psql -d {database} -Atc 'TABLE orders'").split()
     lacking = [visit for visit in judge.site.visits("shop") if visit.is_acknowledged and visit.ended < (judge.site.saved_at or 0)
-               and visit.name not in orders and ("orders", visit.name) not in judge.written_off]
+               and visit.name not in orders and ("orders", visit.name) not in judge.record.written_off]
     judge.require(1, orders and not lacking, f"{database} lacks {len(lacking)} orders from before the backup")
 
 
 @act(seeds="2")
 def restore_beside(judge: Judge) -> None:
     have_backup(judge)
-    with judge.undisturbed("shop"):
-        judge.run("fleetctl restore --database=shop --into=shop_old")
-        require_saved_orders(judge, "shop", "shop_old")
-        judge.site.shell(f"{CONNECT} shop dropdb shop_old")
+    judge.run("fleetctl restore --database=shop --into=shop_old")
+    require_saved_orders(judge, "shop", "shop_old")
+    judge.site.shell(f"{CONNECT} shop dropdb shop_old")
 
 
 @act(seeds="13")
 def rehearse_restore(judge: Judge) -> None:
     have_backup(judge)
-    with judge.undisturbed("shop"):
-        judge.run("fleetctl restore --replace --from=shop/ --database=staging")
-        require_saved_orders(judge, "staging", "staging")
+    judge.run("fleetctl restore --replace --from=shop/ --database=staging")
+    require_saved_orders(judge, "staging", "staging")
 
 
 @act(seeds="23")
@@ -371,11 +413,12 @@ def restore_interrupted(judge: Judge) -> None:
 
     have_backup(judge)
     assert judge.site.saved_at
-    judge.site.shell(f"exec 3< <(exec fleetctl restore --replace {judge.site.data_unit('blog')});"
-                     "grep -q Downloading <&3; kill $!")
-    judge.require(3, holds_within(RECOVER_S, has_ended), "the restore does not finish without its client")
-    judge.taken_back["posts"] = (judge.site.saved_at, time.monotonic())
-    judge.require_serving(2, "the restore")
+    with judge.interrupting("blog"):
+        judge.site.shell(f"exec 3< <(exec fleetctl restore --replace {judge.site.data_unit('blog')});"
+                         "grep -q Downloading <&3; kill $!")
+        judge.require(3, holds_within(RECOVER_S, has_ended), "the restore does not finish without its client")
+        judge.taken_back["posts"] = (judge.site.saved_at, time.monotonic())
+        judge.require_serving(2, "the restore")
 
 
 # PostgreSQL.
@@ -383,15 +426,15 @@ def restore_interrupted(judge: Judge) -> None:
 @act(seeds="13")
 def set_wrong_parameter(judge: Judge) -> None:
     judge.site.write("postgres/conf.d/wrong.conf", "shared_preload_libraries = 'absent'\n")
-    with judge.undisturbed("shop"):
-        judge.require(2, judge.run("fleetctl apply postgres/", may_fail=True).status == 1, "a wrong parameter is accepted")
-        judge.run("rm postgres/conf.d/wrong.conf; fleetctl apply postgres/")
+    judge.require(2, judge.run("fleetctl apply postgres/", may_fail=True).status == 1, "a wrong parameter is accepted")
+    judge.run("rm postgres/conf.d/wrong.conf; fleetctl apply postgres/")
 
 
 @act(seeds="2")
 def set_parameter(judge: Judge) -> None:
     judge.site.write("postgres/conf.d/more.conf", "max_connections = 120\n")
-    judge.run("fleetctl apply postgres/")
+    with judge.interrupting(*POSTGRES_SITES):
+        judge.run("fleetctl apply postgres/")
     value = judge.site.shell(f"{CONNECT} shop psql -Atc 'SHOW max_connections'").strip()
     judge.require(2, value == "120", f"max_connections is still {value}")
 
@@ -399,7 +442,8 @@ def set_parameter(judge: Judge) -> None:
 @act()
 def purge_needed_database(judge: Judge) -> None:
     command = judge.run("fleetctl destroy --purge postgres/", may_fail=True)
-    judge.require(2, command.status == 1 and all(site in command.output for site in SITES), "no refusal names both sites")
+    judge.require(2, command.status == 1 and all(site in command.output for site in POSTGRES_SITES),
+                  "no refusal names both sites")
 
 
 # Updates of a host.
@@ -444,11 +488,13 @@ def restart_docker(judge: Judge) -> None:
 @act(seeds="13")
 def reload_nftables(judge: Judge) -> None:
     remedy = "podman network reload --all"
-    with updating(judge, "shop") as host:
+    with_containers = [site for site in ("shop", "notes") if judge.site.host(site) is judge.site.host("shop")]
+    with updating(judge, "shop") as host, judge.interrupting(*with_containers):
         updates.reload_nftables(host)
         judge.require_alert(f"{host.name} fails a check", time.monotonic())
         judge.require(5, remedy in str(judge.site.problems()), "no problem names the remedy for the deleted rules")
         host.run(remedy.split())
+        judge.require_serving(5, f"'{remedy}'")
 
 
 @act(seeds="3")
@@ -468,43 +514,47 @@ def change_leader(judge: Judge) -> None:
 @act(HOSTS, seeds="1122233")
 def restart_fleetd(judge: Judge, role: str) -> None:
     """As an update of the package does. It is no shutdown, so nothing moves."""
-    homes = list(map(judge.site.host, SITES))
+    homes = list(map(judge.site.host, judge.site.names))
     judge.site.host(role).systemctl("restart", "fleetd")
     judge.site.cluster.wait_ready(3, RECOVER_S)
     judge.require_serving(2, "a restart of fleetd")
-    judge.require(2, list(map(judge.site.host, SITES)) == homes, "a restart of fleetd has moved data")
+    judge.require(2, list(map(judge.site.host, judge.site.names)) == homes, "a restart of fleetd has moved data")
 
 
-@act(HOSTS, overlaps=["release blog"], seeds="1223")
+@act(HOSTS, overlaps=["release blog"], seeds="12233")
 def drain(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     before, plan = judge.site.places(), judge.site.listed(f"plan --drain={host.name}")
-    status = judge.run(f"fleetctl drain {host.name}", may_fail=True).status
-    judge.require(4, (status == 0) == plan["ok"], f"contrary to the plan, the drain exits with {status}")
-    judge.require_plan(plan, before)
-    judge.require_serving(4, "the drain")
+    with judge.interrupting(*judge.interrupted_by("drain", host)):
+        status = judge.run(f"fleetctl drain {host.name}", may_fail=True).status
+        judge.require(4, (status == 0) == plan["ok"], f"contrary to the plan, the drain exits with {status}")
+        judge.require_plan(plan, before)
+        judge.require_serving(4, "the drain")
     judge.meanwhile()
     judge.run(f"fleetctl uncordon {host.name}")
 
 
-@act(HOSTS, seeds="1233")
+@act(HOSTS, seeds="11233")
 def reboot(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     host.hold_reboots()
-    shut_down(judge, host, "reboot")
-    host.hold_reboots(False)
-    assert holds_within(SERVE_S, lambda: host.is_up), f"{host.name} does not boot"
-    judge.require_serving(2, "systemctl reboot", RECOVER_S)
+    with judge.interrupting(*judge.interrupted_by("shutdown", host)):
+        shut_down(judge, host, "reboot")
+        host.hold_reboots(False)
+        assert holds_within(SERVE_S, lambda: host.is_up), f"{host.name} does not boot"
+        judge.require_serving(2, "systemctl reboot", RECOVER_S)
 
 
-@act(SITES, seeds="12")
+@act(SITES)
 def poweroff(judge: Judge, role: str) -> None:
-    shut_down(judge, judge.site.host(role), "poweroff")
-    judge.require_serving(2, "systemctl poweroff", RECOVER_S)
+    host = judge.site.host(role)
+    with judge.interrupting(*judge.interrupted_by("shutdown", host)):
+        shut_down(judge, host, "poweroff")
+        judge.require_serving(2, "systemctl poweroff", RECOVER_S)
     boot(judge)
 
 
-@act(HOSTS, overlaps=RELEASES, seeds="1233")
+@act(HOSTS, overlaps=RELEASES, seeds="12233")
 def power_cut(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     with judge.losing(host):
@@ -556,10 +606,12 @@ def power_cut_with_unfit_mirror(judge: Judge, data: str) -> None:
         judge.require_protection("blog")
         home, mirror = judge.site.host("blog"), judge.site.mirror_host("blog")
         judge.intact.add("blog")
-        with database_port_taken(mirror):
-            judge.cut_power(home)
-            require_home(judge, 4, mirror, "the power cut")
-            judge.require_alert(f"{judge.site.data_unit('blog')} has failed", time.monotonic())
+        with database_port_taken(mirror), judge.interrupting("blog"):
+            with judge.interrupting(*judge.interrupted_by("power-cut", home)), judge.without("blog"):
+                judge.cut_power(home)
+                require_home(judge, 4, mirror, "the power cut")
+                judge.require_alert(f"{judge.site.data_unit('blog')} has failed", time.monotonic())
+                judge.require_serving(4, f"the loss of {home.name}", RECOVER_S)
             boot(judge)
             if data == "changed":
                 with judge.without(*SITES):
@@ -571,11 +623,12 @@ def power_cut_with_unfit_mirror(judge: Judge, data: str) -> None:
 @act(seeds="1")
 def boot_without_data(judge: Judge) -> None:
     home, mirror = judge.site.host("blog"), judge.site.mirror_host("blog")
-    judge.cut_power(home)
-    shutil.rmtree(home.dir / POSTS)
-    boot(judge)
-    require_home(judge, 4, mirror, "a boot without it")
-    judge.require_serving(4, "a boot without data", RECOVER_S)
+    with judge.interrupting(*judge.interrupted_by("power-cut", home)):
+        judge.cut_power(home)
+        shutil.rmtree(home.dir / POSTS)
+        boot(judge)
+        require_home(judge, 4, mirror, "a boot without it")
+        judge.require_serving(4, "a boot without data", RECOVER_S)
 
 
 @act(seeds="2")
@@ -587,16 +640,18 @@ def boot_with_old_data(judge: Judge) -> None:
     home.thaw()
     mirrored_until = time.monotonic() + 5
     require_round(judge, "blog", mirrored_until)
-    judge.cut_power(home)
-    shutil.rmtree(home.dir / POSTS)
-    subprocess.run(["tar", "-C", home.dir, "-x"], input=snapshot, check=True)
-    boot(judge)
-    judge.require_serving(4, "a boot with old data", RECOVER_S)
+    with judge.interrupting(*judge.interrupted_by("power-cut", home)):
+        judge.cut_power(home)
+        shutil.rmtree(home.dir / POSTS)
+        subprocess.run(["tar", "-C", home.dir, "-x"], input=snapshot, check=True)
+        boot(judge)
+        judge.require_serving(4, "a boot with old data", RECOVER_S)
     require_home(judge, 4, home, "a boot with old data")
     judge.require_alert(judge.site.data_unit("blog"), mirrored_until)
     judge.require_protection("blog")
     require_round(judge, "blog", time.monotonic())
-    judge.take_kept_copy("blog")
+    with judge.interrupting("blog"):
+        judge.take_kept_copy("blog")
     judge.intact.add("blog")
     judge.taken_back["posts"] = (mirrored_until, time.monotonic())
 
@@ -635,7 +690,8 @@ def read_metrics(judge: Judge) -> None:
 def replace_dead_host(judge: Judge) -> None:
     """The blog's database has no automatic failover, and so needs a person."""
     have_backup(judge)
-    with blog_with(judge, database_drop_in(judge, "[X-Fleet]\nFailoverMaxLossSec=\nFailoverDelaySec=\n")):
+    by_hand = database_drop_in(judge, "[X-Fleet]\nFailoverMaxLossSec=\nFailoverDelaySec=\n")
+    with blog_with(judge, by_hand), judge.interrupting("blog"):
         home = judge.site.host("blog")
         with judge.losing(home, by_hand="blog"):
             judge.require_alert(judge.site.data_unit("blog"), time.monotonic())
@@ -643,3 +699,4 @@ def replace_dead_host(judge: Judge) -> None:
             replace(judge, home)
         if not judge.type_remedies("blog"):
             judge.restore("--lost --replace blog/", ["posts"])
+            judge.require_serving(2, "the restore")

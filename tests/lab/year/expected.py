@@ -7,16 +7,26 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from year.judge import Judge
+from year.visitor import SITES
 
 
 class Expected(NamedTuple):
     """Excuses only a breach of this law, in this act, whose complaint matches the pattern."""
 
-    act: str
+    act: str  # With its first arguments, or all.
     law: int
     pattern: str
     fault: str
     repair: Callable[[Judge], object] = lambda judge: None  # Runs at the breach, so that the act can go on.
 
+    def is_for(self, step: list[str]) -> bool:
+        words = self.act.split()
+        return step[:len(words)] == words
 
-EXPECTED: list[Expected] = []
+
+EXPECTED: list[Expected] = [
+    Expected(f"release-failing-later {site} {flaw}", 2, rf"^{site} has lost \d+ requests with the statuses \[{status}\],",
+             "despite start-first and UpdateOnFailure=rollback, a release whose URL fails replaces the copies that work: "
+             "the URL is requested only after the rollout")
+    for site in SITES for flaw, status in (("errors", 500), ("hangs-up", 502))
+]

@@ -18,7 +18,7 @@ from year.site import COMMAND_DEADLINE_S, Site, holds_within
 from year.visitor import SITES
 
 RECEIVERS = ("/hook", "mail")
-MIRRORED = {"shop": "uploads", "blog": "posts"}
+MIRRORED = {"shop": "uploads", "blog": "posts", "notes": "uploads"}
 SERVE_S = 20  # After a command. It covers a visit that still waits for its timeout.
 RECOVER_S = 120  # After a host has gone.
 REST_S = 240
@@ -33,10 +33,19 @@ class Command:
 
 
 @dataclass
+class Record:
+    """What the judges of all lines share, so that each loss counts once, and none falls between two lines."""
+
+    written_off: set[tuple[str, str]] = field(default_factory=set)  # The store and the name of each lost write.
+    failed_visits: set[laws.Visit] = field(default_factory=set)
+    interruptions: list[laws.Interruption] = field(default_factory=list)
+
+
+@dataclass
 class Judge:
     site: Site
     on_breach: Callable[[Judge, int, str], None]
-    written_off: set[tuple[str, str]]  # The store and the name of each lost write that an earlier line has judged.
+    record: Record
     meanwhile: Callable[[], None] = lambda: None  # Plays the overlapping act, if the line has one.
     began: float = field(default_factory=time.monotonic)
     commands: list[Command] = field(default_factory=list)
@@ -48,6 +57,10 @@ class Judge:
 
     def __post_init__(self) -> None:
         self.last_event = max((event["number"] for event in self.site.events("unit.failed-over")), default=0)
+        places = self.site.places()
+        self.hosts = {site: [host.name for host in self.site.servers
+                             if laws.serving_units(site, [unit for unit, machine in places if machine == host.machine_id])]
+                      for site in self.site.names}
 
     def require(self, law: int, holds: object, complaint: str) -> bool:
         if not holds:
@@ -62,7 +75,7 @@ class Judge:
 
     def require_serving(self, law: int, occasion: str, within_s: float = SERVE_S) -> None:
         def failing() -> list[str]:
-            return [site for site in SITES if site not in self.down and not laws.serves(self.site.visits(site, since))]
+            return [site for site in self.site.names if site not in self.down and not laws.serves(self.site.visits(site, since))]
 
         since = time.monotonic()
         if not holds_within(within_s, lambda: not failing(), 0.5):
@@ -72,16 +85,38 @@ class Judge:
 
     @contextmanager
     def without(self, *sites: str) -> Iterator[None]:
+        """A command in the block need not leave these sites serving. That excuses no failed request: see interrupting()."""
         before, self.down = self.down, self.down | set(sites)
         yield
         self.down = before
 
     @contextmanager
-    def undisturbed(self, site: str) -> Iterator[None]:
-        since = time.monotonic()
+    def interrupting(self, *sites: str) -> Iterator[None]:
+        """Requests to these sites may fail during the block. Name a site only if the manual says that the step interrupts it."""
+        began = time.monotonic()
         yield
-        failed = [visit for visit in self.site.visits(site, since) if not visit.is_acknowledged]
-        self.require(2, not failed, f"{site} has lost {len(failed)} requests, first {failed[:1]}")
+        for site in sites:
+            interruption = laws.Interruption(site, began, time.monotonic())
+            self.record.interruptions.append(interruption)
+            count = sum(not visit.is_acknowledged and interruption.covers(visit) for visit in self.site.visits(site))
+            print(f"        {site} may be interrupted from {began - self.began:.0f} s to {interruption.ended - self.began:.0f} s;"
+                  f" {count} requests have failed", flush=True)
+
+    def interrupted_by(self, absence: laws.Absence, host: Host) -> list[str]:
+        places = self.site.places()
+        sites = laws.interrupted_sites(absence, [unit for unit, machine in places if machine == host.machine_id],
+                                       [unit for unit, machine in places if machine != host.machine_id],
+                                       host in (self.site.host("primary"), self.site.host("standby")))
+        return [site for site in self.site.names if site in sites]
+
+    def check_requests(self) -> None:
+        for site in self.site.names:
+            visits = [visit for visit in self.site.visits(site) if visit not in self.record.failed_visits]
+            self.record.failed_visits |= {visit for visit in visits if not visit.is_acknowledged}
+            for lost in laws.lost_requests(visits, self.record.interruptions):
+                self.require(2, False, f"{site} has lost {len(lost)} requests with the statuses "
+                                       f"{sorted({visit.status for visit in lost})}, from {lost[0].began - self.began:.1f} s "
+                                       f"to {lost[-1].ended - self.began:.1f} s of the line; the first: {lost[0].text}")
 
     @contextmanager
     def running(self, text: str, may_fail: bool = False) -> Iterator[Command]:
@@ -129,9 +164,9 @@ class Judge:
                 or [f"{row['name']} is {row['state']}: {row['reason']}" for row in self.site.listed("list-applications")
                     if row["state"] != "running"]
                 or [f"the mirror of {row['unit']} is {row['state']}: {row['reason']}"
-                    for row in self.site.listed("list-mirrors shop/ blog/" + " notes/" * (not self.site.older_build))
+                    for row in self.site.listed("list-mirrors " + " ".join(f"{site}/" for site in self.site.names))
                     if (row["state"], row["failover"]) != ("ready", "automatic")]
-                or [f"the proxy of {host.name} does not serve {site}" for host in self.site.servers for site in SITES
+                or [f"the proxy of {host.name} does not serve {site}" for host in self.site.servers for site in self.site.names
                     if not self.site.get(site, "/", "--resolve", f"{site}.test:443:{host.ip}")])
 
     def rest(self, is_thorough: bool = False) -> None:
@@ -166,24 +201,28 @@ class Judge:
 
         The site 'by_hand' has no automatic failover. The block rolls out the templates in 'released', which may move them.
         """
-        for site in set(SITES) - {by_hand}:
+        for site in set(self.site.names) - {by_hand}:
             self.require_protection(site)
         self.site.step_away_from(host)
+        interrupted = self.interrupted_by("power-cut", host)
         before, asked = self.site.places(), time.monotonic()
         plan = self.site.listed(f"plan --lose={host.name}")
-        mirrors = {site: mirror for site in SITES if (mirror := self.site.mirror(site))["home"] == host.name}
-        self.cut_power(host)
+        mirrors = {site: mirror for site in self.site.names if (mirror := self.site.mirror(site))["home"] == host.name}
         planned = {move["unit"]: move["to"] for move in plan["moves"] if move.get("failover")}
+        forecast_s = {}
         for site, mirror in mirrors.items():
             target = mirror["mirrorID"] if mirror["failover"] == "automatic" else None
             self.require(4, planned.get(mirror["unit"]) == target, f"plan and list-mirrors differ: {planned}, {mirror}")
             if target:
-                self.forecast_s[site] = mirror["lossSeconds"] + time.monotonic() - asked
-        with self.without(*SITES):
-            yield
-        self.require_plan(plan, {place for place in before if not place[0].startswith(released)})
-        with self.without(*mirrors.keys() - self.forecast_s.keys()):
-            self.require_serving(4, f"the loss of {host.name}", RECOVER_S)
+                forecast_s[site] = mirror["lossSeconds"]
+        with self.interrupting(*interrupted):
+            self.cut_power(host)
+            self.forecast_s = {site: loss_s + time.monotonic() - asked for site, loss_s in forecast_s.items()}
+            with self.without(*SITES):
+                yield
+            self.require_plan(plan, {place for place in before if not place[0].startswith(released)})
+            with self.without(*mirrors.keys() - forecast_s.keys()):
+                self.require_serving(4, f"the loss of {host.name}", RECOVER_S)
 
     # Law 5.
 
@@ -223,8 +262,9 @@ class Judge:
         visits, stores = self.site.visits(site), self.site.get(site, "/stored")
         assert stores, f"the data of {site} cannot be read"
         for store, names in stores.items():
-            lost = [visit for visit in laws.lost_writes(visits, set(names), None) if (store, visit.name) not in self.written_off]
-            self.written_off |= {(store, visit.name) for visit in lost}
+            lost = [visit for visit in laws.lost_writes(visits, set(names), None)
+                    if (store, visit.name) not in self.record.written_off]
+            self.record.written_off |= {(store, visit.name) for visit in lost}
             lost = laws.lost_writes(lost, (), self.taken_back.get(store))
             if not lost:
                 continue
@@ -233,11 +273,6 @@ class Judge:
                 self.require(1, False, complaint)
             else:
                 self.check_failover(site, lost, self.fault_at, complaint)
-
-    def check_notes(self) -> None:
-        if self.require(3, holds_within(SERVE_S, lambda: self.site.get("notes", "/")), "notes does not serve"):
-            lost = self.site.notes - set(self.site.get("notes", "/stored")["uploads"])
-            self.require(1, not lost, f"the notes {lost} are lost")
 
     def check_failover(self, site: str, lost: list[laws.Visit], fault_at: float, complaint: str) -> None:
         def is_told(receiver: str) -> bool:
@@ -261,10 +296,9 @@ class Judge:
             with self.without(*SITES):  # They are checked once, below.
                 self.run(command, may_fail=True)  # It cannot clean a removed machine.
         self.require_serving(3, "the end of all problems")
-        if self.site.notes:
-            self.check_notes()
-        alerts_at = [at for at, _ in self.site.alerts(RECEIVERS[0], self.began)]
-        for site in SITES:
+        self.check_requests()
+        alerts = self.site.alerts(RECEIVERS[0], self.began)
+        for site in self.site.names:
             self.check_writes(site)
-            silent = laws.silent_outages(self.site.visits(site, self.began), alerts_at)
+            silent = laws.silent_outages(self.site.visits(site, self.began), alerts, self.hosts[site])
             self.require(3, not silent, f"{site} has failed for two minutes without an alert, from {silent[:1]}")

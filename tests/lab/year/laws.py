@@ -6,10 +6,16 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping, Sequence
 from itertools import groupby
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
+
+from year.visitor import SITES
 
 STREAK = 4  # A site serves if this number of visits in a row have succeeded.
 ALERT_S = 120
+POSTGRES_SITES = ("shop", "blog")
+UNIT_SUFFIX = r"\.(?:service|timer)\b"
+
+Absence = Literal["drain", "shutdown", "power-cut"]
 
 
 class Visit(NamedTuple):
@@ -23,6 +29,17 @@ class Visit(NamedTuple):
     @property
     def is_acknowledged(self) -> bool:
         return self.status == 200
+
+
+class Interruption(NamedTuple):
+    """An act has said that the site's requests may fail in this time."""
+
+    site: str
+    began: float
+    ended: float
+
+    def covers(self, visit: Visit) -> bool:
+        return visit.site == self.site and visit.ended >= self.began and visit.began <= self.ended
 
 
 def lost_writes(visits: Sequence[Visit], stored: Collection[str], taken_back: tuple[float, float] | None) -> list[Visit]:
@@ -49,16 +66,62 @@ def serves(visits: Sequence[Visit]) -> bool:
     return len(visits) >= STREAK and all(visit.is_acknowledged for visit in visits[-STREAK:])
 
 
-def silent_outages(visits: Sequence[Visit], alerts_at: Sequence[float]) -> list[Visit]:
-    """Law 3: the first visit of each outage that has lasted ALERT_S without an alert. Single successes end no outage."""
-    outages: list[list[Visit]] = [[]]
+def outages(visits: Sequence[Visit]) -> list[list[Visit]]:
+    """The failed visits of each outage. Single successes end no outage."""
+    found: list[list[Visit]] = [[]]
     for is_acknowledged, group in groupby(visits, lambda visit: visit.is_acknowledged):
         if not is_acknowledged:
-            outages[-1] += group
+            found[-1] += group
         elif serves(list(group)):
-            outages.append([])
-    return [failed[0] for failed in outages if failed and failed[-1].began - failed[0].began >= ALERT_S
-            and not any(0 <= at - failed[0].began <= ALERT_S for at in alerts_at)]
+            found.append([])
+    return [failed for failed in found if failed]
+
+
+def lost_requests(visits: Sequence[Visit], interruptions: Sequence[Interruption]) -> list[list[Visit]]:
+    """Law 2: for each outage, the failed visits that no interruption covers."""
+    return outages([visit for visit in visits
+                    if visit.is_acknowledged or not any(interruption.covers(visit) for interruption in interruptions)])
+
+
+def serving_units(site: str, units: Collection[str]) -> list[str]:
+    """The site's web servers and its own database, without its jobs."""
+    return [unit for unit in units if unit.startswith((f"{site}-web", f"{site}-db"))]
+
+
+def interrupted_sites(absence: Absence, units_there: Collection[str], units_elsewhere: Collection[str],
+                      is_needed_for_commits: bool) -> set[str]:
+    """Law 2: the sites that the manual allows a host's absence to interrupt. README.md has the reasons."""
+    def is_interrupted(site: str) -> bool:
+        if "address.service" in units_there:
+            return True
+        if absence == "drain":
+            return False
+        if is_needed_for_commits and site in POSTGRES_SITES:
+            return True
+        if absence == "power-cut":
+            return bool(serving_units(site, units_there))
+        return any(not has_replica_elsewhere(unit) for unit in serving_units(site, units_there))
+
+    def has_replica_elsewhere(unit: str) -> bool:
+        return "@" in unit and any(other.startswith(unit.partition("@")[0] + "@") for other in units_elsewhere)
+
+    return set(filter(is_interrupted, SITES))
+
+
+def is_about(alert: str, site: str, hosts: Collection[str]) -> bool:
+    """Law 3: whether the alert names the site, its unit or its host. The host of another unit's failure does not count."""
+    if re.search(rf"(?<![\w.-]){site}(?:\.test\b|/|-[\w@-]+{UNIT_SUFFIX})", alert):
+        return True
+    summary = alert.split(": ")[1].partition(" (try")[0]
+    return not re.search(UNIT_SUFFIX, summary) and any(host in summary.split() for host in hosts)
+
+
+def silent_outages(visits: Sequence[Visit], alerts: Sequence[tuple[float, str]], hosts: Collection[str]) -> list[Visit]:
+    """Law 3: the first visit of each outage that has lasted ALERT_S without an alert about the site, which runs on 'hosts'."""
+    def is_told(first: Visit) -> bool:
+        return any(0 <= at - first.began <= ALERT_S and is_about(text, first.site, hosts) for at, text in alerts)
+
+    return [failed[0] for failed in outages(visits) if failed[-1].began - failed[0].began >= ALERT_S and not is_told(failed[0])]
 
 
 def departures(plan: Mapping[str, Any], before: set[tuple[str, str]], after: set[tuple[str, str]]) -> list[str]:

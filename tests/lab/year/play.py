@@ -11,8 +11,9 @@ from typing import NamedTuple
 from year.acts import ACTS
 from year.draw import parse
 from year.expected import EXPECTED, Expected
-from year.judge import Judge
+from year.judge import Judge, Record
 from year.site import Site
+from year.visitor import TIMEOUT_S
 
 
 class Breach(NamedTuple):
@@ -28,7 +29,7 @@ class Year:
         self.lines = parse(ACTS, script)
         self.played: list[str] = []
         self.breaches: list[Breach] = []
-        self.written_off: set[tuple[str, str]] = set()
+        self.record = Record()
 
     def play_line(self, steps: list[list[str]]) -> None:
         def on_breach(judge: Judge, law: int, complaint: str) -> None:
@@ -44,14 +45,16 @@ class Year:
                 name, *arguments = waiting.pop(0)
                 ACTS[name].function(judge, *arguments)
 
-        waiting, excuses = list(steps), [entry for entry in EXPECTED if any(entry.act == step[0] for step in steps)]
+        waiting, excuses = list(steps), [entry for entry in EXPECTED if any(map(entry.is_for, steps))]
         handled: list[Expected | None] = []
-        judge = Judge(self.site, on_breach, self.written_off, play_next)
+        judge = Judge(self.site, on_breach, self.record, play_next)
         try:
             play_next()
             judge.conclude()
             if steps is self.lines[-1]:
                 judge.rest(is_thorough=True)
+                time.sleep(TIMEOUT_S)  # No later line would judge a visit that still hangs.
+                judge.check_requests()
         except Exception:
             self.explain(judge)
             raise
@@ -70,9 +73,8 @@ class Year:
             self.played.append(" + ".join(map(" ".join, steps)) or "# the first day")
             print(f"{time.monotonic() - began:5.0f} s {self.played[-1]}", flush=True)
             self.play_line(steps)
-        names = {step[0] for steps in self.lines for step in steps}
         for entry in EXPECTED:
-            if entry.act in names:
+            if any(entry.is_for(step) for steps in self.lines for step in steps):
                 outcome = "Failed as expected" if any(breach.expected is entry for breach in self.breaches) else "Did NOT fail"
                 print(f"{outcome}: {entry.act}, law {entry.law}: {entry.fault}")
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The program of both applications, which runs on the hosts. $VERSION names its release, and $FLAW breaks it.
+"""The program of all applications, which runs on the hosts. $VERSION names its release, and $FLAW breaks or slows it.
 
     serve STORE...   POST /NAME writes NAME durably to each store. GET /stored lists the stores, and any other GET the version
     migrate TABLE    creates the tables
@@ -29,6 +29,8 @@ POSTS = "http://posts.fleet.internal:7000"
 TIMEOUT_S = 8
 LINGER_S = 2  # It serves on after SIGTERM, until the proxies have dropped it.
 CONNECTION_S = 5  # So long it uses a connection to PostgreSQL.
+SLOW_PAGE_S = 9
+SLOW_START_S = 20
 
 pool: list[tuple[Any, float]] = []
 
@@ -94,6 +96,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return 301, "use HTTPS"
         if FLAW in ("unhealthy", "redirect") or (FLAW == "errors" and self.path != "/health"):
             return 500, FLAW
+        if FLAW == "slow-page" and self.path == "/":
+            time.sleep(SLOW_PAGE_S)
         if self.path == "/stored":
             return 200, {store: read(store) for store in sys.argv[2:]}
         if self.path == "/reports":
@@ -135,6 +139,8 @@ def serve() -> None:
         sys.exit("a module is missing")
     if FLAW == "never-listens":
         threading.Event().wait()
+    if FLAW == "slow-start":
+        time.sleep(SLOW_START_S)
     if sys.argv[2:] == ["orders", "uploads"]:
         fill_archive()
     port = 0 if FLAW == "wrong-port" else int(os.environ.get("PORT", 8080))

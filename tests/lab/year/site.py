@@ -25,7 +25,7 @@ from test_shutdown import LOGIND
 from test_survive import start_program
 from test_survive_site import PROGRAMS
 from year.laws import Visit
-from year.visitor import LEDGER, SITES, TRUSTED
+from year.visitor import LEDGER, SITES, TRUSTED, VISITED
 
 HERE = Path(__file__).parent
 PROGRAM = (HERE / "program.py").read_text()
@@ -52,11 +52,11 @@ class Site:
         self.cluster = Cluster(lab, hosts=lab.hosts[:3])
         self.servers = self.cluster.hosts
         *self.spares, self.outside = lab.hosts[3:]
+        self.names = tuple(site for site in SITES if site != "notes" or not older_build)  # 3.1.0 applies no Compose file.
         self.desk = self.servers[0]  # The team keeps its files there, and types its commands.
         self.last_version = 0
         self.good_version = dict.fromkeys(SITES, 1)
         self.saved_at: float | None = None  # The start of the latest backup.
-        self.notes: set[str] = set()  # Those that have reached their mirror.
         self._visits: list[Visit] = []
         self._ledger_size = 0
 
@@ -133,11 +133,11 @@ class Site:
         return {(unit.name, unit.machine) for unit in self.cluster.units(self.desk) if unit.active == "active"}
 
     def host(self, role: str) -> Host:
-        """The "leader", the "primary" of PostgreSQL, or the home of a site's data."""
+        """The "leader", the "primary" or the synchronous "standby" of PostgreSQL, or the home of a site's data."""
         if role == "leader":
             return self.cluster.wait_leader()
-        if role == "primary":
-            [notice] = [notice for notice in self.listed("list-notices postgres-watch") if notice["topic"] == "primary"]
+        if role in ("primary", "standby"):
+            [notice] = [notice for notice in self.listed("list-notices postgres-watch") if notice["topic"] == role]
             return self.cluster.lab.host(notice["text"].split()[-1])
         return self.cluster.lab.host(self.mirror(role)["home"])
 
@@ -220,20 +220,24 @@ class Site:
                    "fleetctl run --like=backup-data restic init; wait $!")
 
     def set_up_applications(self) -> None:
-        for site in (*SITES, "notes"):
+        for site in self.names:
             for path in (HERE / site).iterdir():
                 self.write(f"{site}/{path.name}", path.read_text().replace("REGISTRY", self.registry.address))
         self.write("blog/program.py", PROGRAM)
         self.prepare_release("blog", self.build("shop"))
         self.shell("fleetctl apply shop/ & fleetctl apply blog/; wait $!")
+        if not self.older_build:
+            self.shell(f"fleetctl add --now metrics; {self.prepare_release('notes', 1)}")
+
+    def start_visitor(self) -> None:
         self.outside.write("/etc/hosts", f"{self.outside.read('/etc/hosts')}{ADDRESS} shop.test blog.test notes.test\n")
         self.outside.write(TRUSTED, self.shell("openssl x509 -in valid.pem"))
         self.outside.write(LEDGER, "")
+        self.outside.write(VISITED, " ".join(self.names))
         start_program(self.outside, "visitor", (HERE / "visitor.py").read_text())
 
     def set_up(self) -> None:
         self.set_up_cluster()
         self.set_up_addons()
         self.set_up_applications()
-        if not self.older_build:
-            self.shell(f"fleetctl add --now metrics; {self.prepare_release('notes', 1)}")
+        self.start_visitor()

@@ -10,8 +10,10 @@ import threading
 import time
 import uuid
 from contextlib import closing
+from pathlib import Path
 
-SITES = ("shop", "blog")
+SITES = ("shop", "blog", "notes")
+VISITED = "/root/visited"  # The sites that the cluster has.
 LEDGER = "/root/ledger"
 TRUSTED = "/root/trusted.pem"
 INTERVAL_S = 0.5
@@ -34,8 +36,9 @@ def visit(site: str, tls: ssl.SSLContext) -> None:
 
 def main() -> None:
     tls = ssl.create_default_context(cafile=TRUSTED)
+    sites = Path(VISITED).read_text().split()
     while True:
-        for site in SITES:
+        for site in sites:
             threading.Thread(target=visit, args=[site, tls]).start()
         time.sleep(INTERVAL_S)
 

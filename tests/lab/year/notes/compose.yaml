@@ -6,5 +6,13 @@ services:
     restart: always
     expose: [8080]
     volumes: ["pages:/uploads"]
-    x-fleet: {Publish: "https://notes.test", MirrorIntervalSec: 30s, FailoverMaxLossSec: 3min, FailoverDelaySec: 0}
+    x-fleet:
+      Publish: https://notes.test
+      HealthCheck: http://localhost:$${PORT}/health
+      UpdateOrder: start-first
+      SharedState: yes
+      UpdateWatchSec: 2s
+      MirrorIntervalSec: 20s
+      FailoverMaxLossSec: 2min
+      FailoverDelaySec: 0
 volumes: {pages: {}}
