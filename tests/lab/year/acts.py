@@ -25,6 +25,7 @@ ACTS: dict[str, Act] = {}
 HOSTS = (*SITES, "leader", "primary")  # See Site.host().
 RELEASES = tuple(f"release {site}" for site in SITES)
 TIMER = "[Timer]\nOnCalendar={}\nAccuracySec=1s\n[X-Fleet]\nUpdateWatchSec=1s\n"
+HANDOVER_S = 6  # So long a change of the primary interrupts writes. Some succeed meanwhile, so four in a row do not end it.
 POSTS = "upper/var/lib/private/posts"  # In Host.dir.
 JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
 CONNECT = "fleetctl run -q --like=postgres-admin connect"
@@ -76,10 +77,19 @@ def revert(judge: Judge, site: str) -> None:
     require_version(judge, site)
 
 
-def shut_down(judge: Judge, host: Host, verb: str) -> None:
+@contextmanager
+def shutting_down(judge: Judge, host: Host, verb: str) -> Iterator[None]:
+    """The host is down when the block begins."""
+    handed_over = POSTGRES_SITES if host is judge.site.host("primary") else ()
     judge.site.step_away_from(host)
-    host.systemctl(verb, check=False)  # The shutdown may end it before it exits.
-    assert holds_within(RECOVER_S, lambda: not host.is_up, 0.2), f"{host.name} does not shut down"
+    with judge.interrupting(*handed_over):
+        with judge.interrupting(*judge.interrupted_by("shutdown", host)):
+            host.systemctl(verb, check=False)  # The shutdown may end it before it exits.
+            assert holds_within(RECOVER_S, lambda: not host.is_up, 0.2), f"{host.name} does not shut down"
+            yield
+            judge.require_serving(2, f"systemctl {verb}", RECOVER_S)
+        if handed_over:
+            time.sleep(HANDOVER_S)
 
 
 def boot(judge: Judge) -> None:
@@ -538,19 +548,15 @@ def drain(judge: Judge, role: str) -> None:
 def reboot(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     host.hold_reboots()
-    with judge.interrupting(*judge.interrupted_by("shutdown", host)):
-        shut_down(judge, host, "reboot")
+    with shutting_down(judge, host, "reboot"):
         host.hold_reboots(False)
         assert holds_within(SERVE_S, lambda: host.is_up), f"{host.name} does not boot"
-        judge.require_serving(2, "systemctl reboot", RECOVER_S)
 
 
 @act(SITES)
 def poweroff(judge: Judge, role: str) -> None:
-    host = judge.site.host(role)
-    with judge.interrupting(*judge.interrupted_by("shutdown", host)):
-        shut_down(judge, host, "poweroff")
-        judge.require_serving(2, "systemctl poweroff", RECOVER_S)
+    with shutting_down(judge, judge.site.host(role), "poweroff"):
+        pass
     boot(judge)
 
 
