@@ -104,13 +104,17 @@ def test_from_setup_to_a_power_cut(lab: Lab) -> None:
     said = laptop(lab, f"cd site\n{commands}")
     assert "has 3 machines, and survives the loss of 1 voter" in said and "with docker" in said, said
     wait_for_site(lab, servers)
-    assert [visit(lab, [host]) for host in servers] == ["Visit 1", "Visit 2", "Visit 3"]
-    assert "the image is unchanged" in laptop(lab, "cd site; fleetctl apply compose.yaml")
+    pages = [visit(lab, [host]) for host in servers]
+    assert pages == ["Visit 1", "Visit 2", "Visit 3"], pages
+    said = laptop(lab, "cd site; fleetctl apply compose.yaml")
+    assert "the image is unchanged" in said, said
 
     wait_for_copy(lab)
     [home] = [host for host in servers if host.is_active("site-web.service")]
     home.power_cut()
     others = [host for host in servers if host is not home]
     wait_for_site(lab, others)
-    assert visit(lab, [home, *others]) == "Visit 4"
-    assert "are lost" in laptop(lab, "fleetctl events --kind=unit.failed-over")
+    page = visit(lab, [home, *others])
+    assert page == "Visit 4", page
+    said = laptop(lab, "fleetctl events --kind=unit.failed-over")
+    assert "are lost" in said, said
