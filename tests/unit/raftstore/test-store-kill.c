@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/loop.h>
 #include <poll.h>
 #include <sched.h>
 #include <setjmp.h>
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -715,19 +717,56 @@ static int mount_for_ourselves(const char *directory)
     return 0;
 }
 
+static int try_loop_device(void)
+{
+    _cleanup_(closep) int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC), device = -1;
+    _cleanup_(freep) char *path = NULL;
+    int number;
+
+    if (control < 0)
+        return -errno;
+    number = ioctl(control, LOOP_CTL_GET_FREE);
+    if (number < 0)
+        return -errno;
+    path = xasprintf("/dev/loop%d", number);
+    device = open(path, O_RDWR | O_CLOEXEC);
+    return device < 0 ? -errno : 0;
+}
+
+/* A lacking capability, a filter of system calls and a device cgroup give EPERM. AppArmor, SELinux and the
+ * mode of a device give EACCES. */
+static bool is_refusal(int r)
+{
+    return r == -EPERM || r == -EACCES;
+}
+
+/* Skips the test where it may not mount an image, as in most containers. Any other error fails it. */
+static void prepare_to_mount(const char *directory)
+{
+    int r = mount_for_ourselves(directory);
+
+    if (is_refusal(r)) {
+        print_message("this test needs a small file system, and may not mount: %s\n", strerror(-r));
+        skip();
+    }
+    if (r < 0)
+        fail_msg("no mount namespace of our own: %s", strerror(-r));
+
+    r = try_loop_device();
+    if (is_refusal(r) || r == -ENOENT || r == -ENODEV) {
+        print_message("this test needs a small file system, and has no loop device: %s\n", strerror(-r));
+        skip();
+    }
+    if (r < 0)
+        fail_msg("cannot open a loop device: %s", strerror(-r));
+}
+
 /* Gives the first server's directory a file system of 256 MiB. */
 static void give_small_disk(struct cluster *c)
 {
     const char *directory = c->servers[0].directory;
-    int r;
 
-    if (geteuid() != 0) {
-        print_message("this test mounts a small file system, and so needs root\n");
-        skip();
-    }
-    r = mount_for_ourselves(c->directory);
-    if (r < 0)
-        fail_msg("no mount namespace of our own: %s", strerror(-r));
+    prepare_to_mount(c->directory);
     run("mkdir %s && truncate -s 256M %s.image && PATH=$PATH:/sbin:/usr/sbin mkfs.ext4 -q -m 0 %s.image",
         directory, directory, directory);
     run("mount -o loop %s.image %s", directory, directory);
