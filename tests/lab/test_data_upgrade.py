@@ -14,7 +14,8 @@ from test_backup_addon import add_backup, set_up_vault, snapshots, tool
 from test_ledger import start_clients, stop_clients
 from test_mirrors import AUTOMATIC, check_failover, copies, start_ledger, wait_rounds
 from test_moves import DB, ctl, sh
-from test_versions import LEVEL_13, check_alike, check_ledger, check_units, lead_from, start_old, switch, wait_newest_level
+from test_versions import (LEVEL_13, LEVEL_14, check_alike, check_ledger, check_units, lead_from, start_old, switch,
+                           wait_newest_level)
 from testing import lab_test
 from witness import lives
 
@@ -92,10 +93,9 @@ def test_the_postgres_stamps_of_3_1_are_recognized(lab: Lab) -> None:
             assert said == f"{is_original}\n", (stamp, said)
 
 
-@lab_test(tier="long", hosts=4, deadline_s=1500)
-def test_upgrade_from_level_13(lab: Lab) -> None:
+def upgrade_from(lab: Lab, commit: str) -> None:
     """Both versions lead the mixed cluster, and the mirror's rounds go on. The add-ons work before and after their apply."""
-    cluster, running = start_old(lab, LEVEL_13, {"agent_ttl": "10s"}, spare=1)
+    cluster, running = start_old(lab, commit, {"agent_ttl": "10s"}, spare=1)
     set_up_vault(cluster)
     receiver = Receiver(cluster)
     home, mirror = start_ledger(cluster, *AUTOMATIC)
@@ -130,3 +130,13 @@ def test_upgrade_from_level_13(lab: Lab) -> None:
     home.cut()
     cluster.wait_leader(other_than=home)
     check_failover(cluster, home, mirror)
+
+
+@lab_test(tier="long", hosts=4, deadline_s=1500)
+def test_upgrade_from_level_13(lab: Lab) -> None:
+    upgrade_from(lab, LEVEL_13)
+
+
+@lab_test(tier="long", hosts=4, deadline_s=1500)
+def test_upgrade_from_level_14(lab: Lab) -> None:
+    upgrade_from(lab, LEVEL_14)

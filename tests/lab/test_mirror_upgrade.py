@@ -12,7 +12,7 @@ from lab import Host, Lab, wait_until
 from test_mirror_shutdowns import give_lead
 from test_mirrors import AUTOMATIC, ask, copies, ledger, others, sent_bytes, start_ledger, wait_start
 from test_moves import DB, ctl, sh, write
-from test_versions import LEVEL_13, start_old, switch, wait_newest_level
+from test_versions import LEVEL_13, LEVEL_14, start_old, switch, wait_newest_level
 from testing import lab_test
 from witness import lives
 
@@ -67,13 +67,12 @@ def fail_over(cluster: Cluster) -> None:
     boot(cluster, home)
 
 
-@lab_test(tier="long", hosts=3, deadline_s=1500)
-def test_each_stage_of_an_upgrade_fails_over(lab: Lab) -> None:
+def fail_over_at_each_stage(lab: Lab, commit: str) -> None:
     """db fails over from the old version to the new one, the other way, and within the new one.
 
     A timer's job writes the data of wiki. That prevents a failover in 3.1.0, so wiki must fail over only after the upgrade.
     """
-    cluster, _ = start_old(lab, LEVEL_13, {})
+    cluster, _ = start_old(lab, commit, {})
     start_ledger(cluster, *AUTOMATIC)
     write(cluster, f"wiki/{WIKI}", "[Service]", "ExecStart=/bin/sleep infinity", "StateDirectory=wiki", "TimeoutStopSec=2",
           "[X-Fleet]", "UpdateWatchSec=1", "MirrorIntervalSec=3s", *AUTOMATIC)
@@ -99,3 +98,13 @@ def test_each_stage_of_an_upgrade_fails_over(lab: Lab) -> None:
     wait_until(lambda: mirror.is_active(WIKI) and mirror.read("/var/lib/wiki/cleaned") == f"{mirror.name}\n", DEADLINE_S,
                "wiki and its timer's job to fail over")
     assert (mirror.root / "var/lib/wiki/ballast").stat().st_size == BALLAST_SIZE
+
+
+@lab_test(tier="long", hosts=3, deadline_s=1500)
+def test_each_stage_of_an_upgrade_from_level_13_fails_over(lab: Lab) -> None:
+    fail_over_at_each_stage(lab, LEVEL_13)
+
+
+@lab_test(tier="long", hosts=3, deadline_s=1500)
+def test_each_stage_of_an_upgrade_from_level_14_fails_over(lab: Lab) -> None:
+    fail_over_at_each_stage(lab, LEVEL_14)

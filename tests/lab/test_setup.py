@@ -18,7 +18,7 @@ from lab import Lab, wait_until
 from packages import PORTABLE_ENV, hold_dpkg_lock
 from servers import (HOME, SEAL, apt_install, as_user, give_tarball, laptop, move_behind_jump_host, rebuild, rent, rented,
                      wait_for_loss)
-from test_versions import LEVEL_13, unpack
+from test_versions import LEVEL_13, LEVEL_14, unpack
 from testing import Needs, lab_test
 from witness import lives
 
@@ -85,11 +85,11 @@ def cut_in(lab: Lab, command: str, step: str) -> None:
     assert process.returncode == 1 and "the connection has ended" in said, said
 
 
-def previous_tarball() -> Path:
-    directory = TOP / f"build-previous-{LEVEL_13}-tarball"
+def previous_tarball(commit: str) -> Path:
+    directory = TOP / f"build-previous-{commit}-tarball"
     if not any(directory.glob("*.tar.gz")):
         with tempfile.TemporaryDirectory() as tree:
-            unpack(LEVEL_13, Path(tree))
+            unpack(commit, Path(tree))
             subprocess.run([f"{tree}/tools/package", "--format=tar", directory], env=PORTABLE_ENV, check=True)
     return next(directory.glob("*.tar.gz"))
 
@@ -286,10 +286,9 @@ def test_two_runs_at_once_form_one_cluster(lab: Lab) -> None:
     assert laptop(lab, "fleetctl list-members --fields=address").count("10.78.0.") == 3
 
 
-@lab_test(tier="long")
-def test_an_upgrade_from_3_1_0_disturbs_nothing(lab: Lab) -> None:
+def upgrade_undisturbed(lab: Lab, commit: str, version: str) -> None:
     begin_again(lab)
-    give_tarball(lab, "old", previous_tarball())
+    give_tarball(lab, "old", previous_tarball(commit))
     laptop(lab, f"{SETUP} --package=old.tar.gz")
     deploy(lab, "old/bin/fleetctl --tunnel=root@node1")
     lab.node4.write(f"{HOME}/alerts.service", "[Service]\nExecStart=/bin/true\n[X-Fleet]\nAddOn=alerts 1\n")
@@ -298,5 +297,15 @@ def test_an_upgrade_from_3_1_0_disturbs_nothing(lab: Lab) -> None:
     with undisturbed(lab):
         said = laptop(lab, "fleetctl setup")
     assert re.findall(r"(\w+): runs fleet", said)[2:] == [leader] and "The add-on alerts is outdated" in said, said
-    assert "3.1.0" not in laptop(lab, "fleetctl list-machines --fields=version")
+    assert version not in laptop(lab, "fleetctl list-machines --fields=version")
     assert "below the cluster's feature level" in laptop(lab, "fleetctl setup --package=old.tar.gz", status=1)
+
+
+@lab_test(tier="long")
+def test_an_upgrade_from_3_2_0_disturbs_nothing(lab: Lab) -> None:
+    upgrade_undisturbed(lab, LEVEL_14, "3.2.0")
+
+
+@lab_test(tier="long")
+def test_an_upgrade_from_3_1_0_disturbs_nothing(lab: Lab) -> None:
+    upgrade_undisturbed(lab, LEVEL_13, "3.1.0")

@@ -31,6 +31,7 @@ LEVEL_6 = "e162bde8"  # 2.6.0
 LEVEL_10 = "efdbcc76"  # 2.10.2
 LEVEL_12 = "4a1052d6"  # 3.0.0
 LEVEL_13 = "db375a6d"  # 3.1.0
+LEVEL_14 = "97032748"  # 3.2.0
 CONF = {"insecure": "true", "agent_ttl": "3s"}
 NAMES = [f"job@{number}.service" for number in range(10)]
 
