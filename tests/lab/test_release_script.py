@@ -13,6 +13,7 @@ FILES = {
     "configure.ac": "AC_INIT([fleet], [9.1.0])\n",
     "CHANGELOG.md": "## 9.1.0 (not released), feature level 40\n",
     "raftstore/registry/feature_level.h": "#define FEATURE_LEVEL 40u\n",
+    "tests/lab/year/expected.py": "EXPECTED: list[Expected] = [fault]\n",
     "tools/package": '#!/bin/sh\nmkdir -p "$3" && echo "$@" >"$3/package$1" && [ "$1" != "$BROKEN" ]\n',
 }
 COMMIT = "git add . && git commit -qm step"
@@ -33,7 +34,8 @@ def test_only_a_complete_release_is_tagged(lab: Lab) -> None:
     assert "uncommitted changes" in run("tools/release", 1)
     assert "CHANGELOG.md lacks" in run(f"{COMMIT} && tools/release", 1)
     assert "no sample data" in run(f"sed -i 's/not released/2030-01-02/' CHANGELOG.md && {COMMIT} && tools/release", 1)
-    run("mkdir -p tests/data/store-40 && tools/release --check && test ! -e build-release")
+    assert "expected failures" in run("mkdir -p tests/data/store-40 && tools/release", 1)
+    run(f"sed -i s/fault// tests/lab/year/expected.py && {COMMIT} && tools/release --check && test ! -e build-release")
     run("BROKEN=--arch=arm64 tools/release", 1)
     assert run("git tag") == ""
 
