@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""This version continues with the mirrors, backups and add-ons of 3.1.0: from the samples in tests/data, and in an upgrade."""
+"""This version continues with the mirrors, backups and add-ons of 3.1.0 and 3.2.0: from tests/data, and in an upgrade."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import subprocess
 import tarfile
 import tempfile
 
-from fleet import TOP, Cluster
+from fleet import TOP, Cluster, install_names
 from lab import Host, Lab, wait_until
 from test_alerts import Receiver, apply_alerts, fail_unit
 from test_backup_addon import add_backup, set_up_vault, snapshots, tool
@@ -21,11 +21,11 @@ from witness import lives
 
 TOPIC = "upgrades"
 SAMPLES = TOP / "tests/data"
-MIRROR_ID = "f9688be197604cc18a3d42aff53279eb"
+SETTINGS = {"address": "10.77.0.100", "dns": "shop.test", "mesh": "NETWORK=10.97.0.0/24", "postgres": "work_mem = 5MB"}
 
 
-def unpack(host: Host, name: str, directory: str) -> None:
-    host.install(SAMPLES / f"hosts-13/{name}.tar.gz", "/root/sample.tar.gz")
+def unpack(host: Host, level: int, name: str, directory: str) -> None:
+    host.install(SAMPLES / f"hosts-{level}/{name}.tar.gz", "/root/sample.tar.gz")
     host.run(["tar", "--numeric-owner", "-xf", "/root/sample.tar.gz", "-C", directory])
 
 
@@ -35,33 +35,32 @@ def check_files(host: Host, name: str, rows: str) -> None:
     assert found == f"600\npicture\n{rows}", found
 
 
-@lab_test(tier="long", hosts=4, deadline_s=900)
-def test_the_copies_and_settings_of_3_1_are_used(lab: Lab) -> None:
+def use_samples(lab: Lab, level: int, host: Host, mirror_id: str, settings: dict[str, str]) -> Cluster:
     """Only the mirror's host and the repository are left of the sample's cluster."""
-    host = lab.hosts[2]
-    host.machine_id = MIRROR_ID
-    host.write("/etc/machine-id", f"{MIRROR_ID}\n")
+    lost = [other.name for other in lab.hosts[:3] if other is not host]
+    host.machine_id = mirror_id
+    host.write("/etc/machine-id", f"{mirror_id}\n")
     host.reboot()
     cluster = Cluster(lab, {"bootstrap": None}, hosts=[host])
-    unpack(set_up_vault(cluster), "restic", "/srv")
-    unpack(host, "mirror", "/var/lib")
-    unpack(host, "settings", "/root")
+    unpack(set_up_vault(cluster), level, "restic", "/srv")
+    unpack(host, level, "mirror", "/var/lib")
+    unpack(host, level, "settings", "/root")
     receiver = Receiver(cluster)
     cluster.configure(host)
     cluster.install(host)
     host.systemctl("start", "fleetd")
     host.systemctl("stop", "fleetd")
-    host.install(SAMPLES / "store-13-log/fleet.backup", "/root/fleet.backup")
+    host.install(SAMPLES / f"store-{level}-log/fleet.backup", "/root/fleet.backup")
     host.run(["fleetd", "--restore", "/root/fleet.backup"], input="yes\n")
     host.systemctl("start", "fleetd")
-    wait_until(lambda: cluster.ctl(host, "confirm-lost", "node1", "node2"), 180, "the other machines to be missing")
+    install_names(host, cluster.build)
+    wait_until(lambda: cluster.ctl(host, "confirm-lost", *lost), 180, "the other machines to be missing")
 
     wait_until(lambda: cluster.ctl(host, "move", "--mirror", "--dry-run", DB), 60, "the leader to find the copy")
     ctl(cluster, "move", "--mirror", DB)
     check_files(host, "db", "saved\nmirrored\n")
 
-    for name, setting in (("address", "10.77.0.100"), ("dns", "shop.test"), ("mesh", "NETWORK=10.97.0.0/24"),
-                          ("postgres", "work_mem = 5MB"), ("publish", "maxconn 1234")):
+    for name, setting in settings.items():
         ctl(cluster, "diff", f"/root/{name}", status=1, says=setting)
     ctl(cluster, "apply", "/root/backup")
     ctl(cluster, "apply", "/root/alerts")
@@ -71,14 +70,29 @@ def test_the_copies_and_settings_of_3_1_are_used(lab: Lab) -> None:
     tool(cluster, "restore", "wiki")
     check_files(host, "wiki", "saved\n")
     assert sh(host, "stat -c %U /var/lib/wiki/rows") == "daemon\n"
+    return cluster
+
+
+@lab_test(tier="long", hosts=4, deadline_s=900)
+def test_the_copies_and_settings_of_3_1_are_used(lab: Lab) -> None:
+    use_samples(lab, 13, lab.node3, "f9688be197604cc18a3d42aff53279eb", SETTINGS | {"publish": "maxconn 1234"})
+
+
+@lab_test(tier="long", hosts=4, deadline_s=900)
+def test_the_copies_and_settings_of_3_2_are_used(lab: Lab) -> None:
+    cluster = use_samples(lab, 14, lab.node2, "ab0a5c3ba8ff469789d8e07b5e1159ff", SETTINGS | {"metrics": "KEEP_DAYS=45"})
+    ctl(cluster, "apply", "/root/publish")
+    assert "Maxconn: 1234" in sh(lab.node2, "echo show info | socat - /run/publish-proxy/worker.sock")
 
 
 @lab_test(tier="long", hosts=1)
-def test_the_postgres_stamps_of_3_1_are_recognized(lab: Lab) -> None:
+def test_the_postgres_stamps_of_3_1_and_3_2_are_recognized(lab: Lab) -> None:
     """A member discards data whose stamp it takes for a copy. Only debugfs can give a file its time of birth back."""
-    with tarfile.open(SAMPLES / "hosts-13/stamps.tar.gz") as archive:
-        stamps = [file.read().decode() for file in map(archive.extractfile, archive) if file]
-    assert len(stamps) == 2
+    stamps: list[str] = []
+    for level in (13, 14):
+        with tarfile.open(SAMPLES / f"hosts-{level}/stamps.tar.gz") as archive:
+            stamps += [file.read().decode() for file in map(archive.extractfile, archive) if file]
+    assert len(stamps) == 4
     for stamp in stamps:
         seconds, nanoseconds = map(int, stamp.split("."))
         for delay, is_original in ((0, True), (1, False)):

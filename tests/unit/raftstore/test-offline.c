@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -1166,6 +1167,143 @@ static void test_a_store_with_a_mirror_notices_and_a_release(void **state)
     offline_log_done(&log);
 }
 
+#define NODE1_OF_14 "fbef68edfcac4d4086633c4e2b0b3808"
+#define NODE2_OF_14 "ab0a5c3ba8ff469789d8e07b5e1159ff"
+#define NODE3_OF_14 "117ff58122ff4c2f97ebc00e85099e71"
+
+static struct registry *open_store_14(struct offline_log *log)
+{
+    return open_whole("store-14-log", "ab0405f17ac2030396558544e994e97e", 0x78df9f9691f7a5b7, NODE2_OF_14,
+                      log);
+}
+
+/* Runs 'check' on the registry of the log, and on that of the backup. */
+static void check_store_14(void (*check)(const struct registry *registry))
+{
+    struct offline_log log;
+    struct registry *restored = open_store_14(&log);
+
+    assert_int_equal(registry_level(log.registry), 14);
+    assert_int_equal(registry_level(restored), 14);
+    check(log.registry);
+    check(restored);
+    registry_free(restored);
+    offline_log_done(&log);
+}
+
+static void check_outage(const struct registry *registry)
+{
+    const struct registry_move *mirror = registry_mirror_of(registry, "db.service"),
+                               *failover = registry_move(registry, 179);
+
+    assert_true(registry_machine(registry, NODE3_OF_14)->lost);
+    assert_int_equal(mirror->id, 38); /* It is in the names of the copy's files, and of the inventory. */
+    assert_string_equal(mirror->from, NODE3_OF_14);
+    assert_string_equal(mirror->to, NODE2_OF_14);
+    assert_int_equal(mirror->outage_tag, 0x4ad45b8dfdcc1);
+
+    assert_int_equal(failover->kind, MOVE_FAILOVER);
+    assert_int_equal(failover->phase, MOVE_RETIRING);
+    assert_int_equal(failover->loss_ms, 16864);
+    assert_int_equal(failover->digest, 1137961509753455);
+    assert_string_equal(registry_recorded_home(registry, "kv.service")->machine_id, NODE1_OF_14);
+    assert_string_equal(registry_recorded_home(registry, "wiki.service")->machine_id, NODE2_OF_14);
+    assert_int_equal(registry_recorded_home(registry, "wiki.service")->since,
+                     158); /* Its restore has renewed it. */
+}
+
+static void test_a_store_with_an_outage_and_a_failover(void **state)
+{
+    check_store_14(check_outage);
+}
+
+static void check_releases(const struct registry *registry)
+{
+    /* All revisions of the application shop. Those of one command have one time. */
+    static const struct {
+        const char *unit;
+        unsigned number;
+        enum rollout_state state;
+        uint64_t wall_ms;
+        const char *user, *message, *line;
+    } revisions[] = {
+        {"cache.service", 1, ROLLOUT_DONE, 1799100821720, "uid 0 on node1", "first version", "=SIZE=1\n"},
+        {"mail.service", 1, ROLLOUT_DONE, 1799100821720, "uid 0 on node1", "first version", "=RELAY=a\n"},
+        {"web.service", 1, ROLLOUT_DONE, 1799100821720, "uid 0 on node1", "first version", "=COLOR=red\n"},
+        {"worker.service", 1, ROLLOUT_DONE, 1799100821720, "uid 0 on node1", "first version", "/shop:v1\n"},
+        {"cache.service", 2, ROLLOUT_DONE, 1799100826779, "uid 0 on node1", "larger cache", "=SIZE=2\n"},
+        {"web.service", 2, ROLLOUT_DONE, 1799100828723, "client ci", "run 7", "\nRelease=v2\n"},
+        {"worker.service", 2, ROLLOUT_DONE, 1799100828723, "client ci", "run 7", "\nRelease=v2\n"},
+        {"mail.service", 2, ROLLOUT_DONE, 1799100832370, "uid 0 on node1", "", "=RELAY=b\n"},
+        {"web.service", 3, ROLLOUT_DONE, 1799100832370, "uid 0 on node1", "", "=COLOR=blue\n"},
+        {"cache.service", 3, ROLLOUT_FAILED, 1799100834810, "uid 0 on node1", "broken cache",
+         "=/bin/false\n"},
+        {"cache.service", 4, ROLLOUT_DONE, 1799100835869, "", "back to revision 2", "=/bin/sleep infinity\n"},
+    };
+    const struct registry_unit *web = registry_unit(registry, "web.service");
+
+    for (size_t i = 0; i < sizeof revisions / sizeof *revisions; i++) {
+        const struct registry_revision *revision =
+            registry_revision(registry_unit(registry, revisions[i].unit), revisions[i].number);
+
+        assert_int_equal(revision->state, revisions[i].state);
+        assert_int_equal(revision->healthy, revisions[i].state == ROLLOUT_DONE);
+        assert_int_equal(revision->wall_ms, revisions[i].wall_ms);
+        assert_string_equal(revision->user, revisions[i].user);
+        assert_string_equal(revision->message, revisions[i].message);
+        assert_non_null(strstr(revision->content->text, revisions[i].line));
+    }
+    assert_true(registry_newest_revision(registry_unit(registry, "cache.service"))->back);
+    assert_non_null(strstr(web->content->text, "\nRelease=v2\n")); /* The later apply has kept it. */
+    assert_int_equal(web->served_ports, 1);
+    assert_string_equal(registry_site(registry, web, web->requirements->publish.urls)->unit, "web.service");
+}
+
+static void test_a_store_with_an_application_that_was_released_three_times(void **state)
+{
+    check_store_14(check_releases);
+}
+
+static void check_compose(const struct registry *registry)
+{
+    const struct registry_unit *app = registry_unit(registry, "notes-app.service");
+    const struct manifest *manifest = registry_manifest_of(app->content);
+    unsigned large_count = 0;
+
+    assert_non_null(strstr(app->content->text, "\nX-ComposeChecksum=964594fadf293ca51842677cd4c00968"));
+    assert_true(
+        registry_credential_has_value(registry_credential(registry, "notes-app.PASSWORD"), "throwaway", 9));
+    assert_string_equal(registry_mirror_of(registry, app->name)->to, NODE1_OF_14);
+    assert_string_equal(registry_site(registry, app, app->requirements->publish.urls)->unit, app->name);
+    for (const struct manifest_entry *entry = manifest->entries; entry < manifest->entries + manifest->count;
+         entry++)
+        if (entry->is_large) {
+            _cleanup_(freep) char *path = xasprintf(
+                SOURCE_DIR "/tests/data/store-14-log/file-store/%s-%" PRIu64, entry->hash, entry->size);
+
+            assert_int_equal(access(path, R_OK), 0);
+            large_count++;
+        }
+    assert_int_equal(large_count, 3); /* The image's manifest, configuration and layer. */
+}
+
+static void test_a_store_with_a_built_compose_application(void **state)
+{
+    check_store_14(check_compose);
+}
+
+static void test_a_store_with_a_releaser(void **state)
+{
+    struct offline_log log;
+    const struct registry_client *client;
+
+    registry_free(open_store_14(&log));
+    client = registry_clients(log.registry);
+    assert_string_equal(client->name, "ci");
+    assert_int_equal(client->role, PKI_ROLE_RELEASER);
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1195,6 +1333,10 @@ int main(void)
         cmocka_unit_test(test_a_log_with_served_ports),
         cmocka_unit_test(test_a_store_with_its_log_and_its_backup),
         cmocka_unit_test(test_a_store_with_a_mirror_notices_and_a_release),
+        cmocka_unit_test(test_a_store_with_an_outage_and_a_failover),
+        cmocka_unit_test(test_a_store_with_an_application_that_was_released_three_times),
+        cmocka_unit_test(test_a_store_with_a_built_compose_application),
+        cmocka_unit_test(test_a_store_with_a_releaser),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

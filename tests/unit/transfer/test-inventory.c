@@ -4,11 +4,15 @@
 
 #include <fcntl.h>
 #include <setjmp.h>
+#include <spawn.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -20,13 +24,16 @@
 
 #define MIRROR_ID 7
 #define MTIME_S   1700000000
+#define SLOT      "private/.fleet-move-38-db/0"
 
+static char *samples; /* An absolute path, because each test changes its directory. */
 static char *sample;
 static size_t sample_size;
 
 static int setup(void **state)
 {
-    _cleanup_(closep) int file = open(SOURCE_DIR "/tests/data/inventory-1", O_RDONLY | O_CLOEXEC);
+    _cleanup_(freep) char *name = xasprintf("%s/inventory-1", samples);
+    _cleanup_(closep) int file = open(name, O_RDONLY | O_CLOEXEC);
     char *path = xasprintf("%s/test-inventory-XXXXXX", getenv("TMPDIR") ?: "/tmp");
 
     *state = path;
@@ -71,9 +78,55 @@ static void test_format_1(void **state)
     assert_int_equal(judge("", MTIME_S), 1);
 }
 
+static void unpack(const char *name)
+{
+    _cleanup_(freep) char *archive = xasprintf("%s/hosts-14/%s.tar.gz", samples, name);
+    char *arguments[] = {(char *)"tar", (char *)"--no-same-owner", (char *)"-xf", archive, NULL};
+    int status;
+    pid_t pid;
+
+    assert_int_equal(posix_spawnp(&pid, "tar", NULL, NULL, arguments, environ), 0);
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
+}
+
+/* Judges a slot of the mirror as if it were the data of the home. */
+static int judge_slot(void)
+{
+    _cleanup_(inventories_done) struct inventories all = {.directory = -1};
+    _cleanup_(inventory_done) struct inventory inventory = {.file = -1, .data = -1};
+
+    unpack("inventories"); /* A judgement may change them. */
+    all = inventories_of(open(".fleet-inventories/db-0352a8acc949c7df", O_RDONLY | O_CLOEXEC));
+    inventory = inventory_open(&all, 38, NULL);
+    assert_string_equal(inventory.header.place, "db");
+    assert_int_equal(inventory.header.generation, 2029728628746444);
+    assert_true(inventory.header.is_sealed);
+    closep(&inventory.data);
+    inventory.data = open(SLOT, O_RDONLY | O_CLOEXEC);
+    return inventory_judge(&inventory, NULL);
+}
+
+static void test_the_inventory_of_3_2(void **state)
+{
+    unpack("mirror");
+    assert_int_equal(judge_slot(), 0);
+    write_file(SLOT "/rows", "saved\n", strlen("saved\n"), MTIME_S);
+    assert_int_equal(judge_slot(), 1);
+
+    unpack("mirror");
+    assert_int_equal(judge_slot(), 0);
+    assert_int_equal(unlink(SLOT "/hard"), 0);
+    assert_int_equal(judge_slot(), 1);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_format_1, setup, teardown)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_format_1, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_inventory_of_3_2, setup, teardown),
+    };
 
+    samples = realpath(SOURCE_DIR "/tests/data", NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
