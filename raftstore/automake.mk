@@ -84,6 +84,11 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/events/problems.c raftstore/registry/events/problems.h \
 	raftstore/registry/record_runs.c \
 	raftstore/registry/registry.c raftstore/registry/registry.h \
+	raftstore/registry/releases/recording.c \
+	raftstore/registry/releases/releases.c raftstore/registry/releases/releases.h raftstore/registry/releases/store.h \
+	raftstore/registry/releases/undo.c raftstore/registry/releases/undo.h \
+	raftstore/registry/releases/upgrade.c \
+	raftstore/registry/releases/verdict.c raftstore/registry/releases/verdict.h \
 	raftstore/registry/replicas.c raftstore/registry/replicas.h \
 	raftstore/registry/retries.c \
 	raftstore/registry/revisions.c raftstore/registry/revisions.h \

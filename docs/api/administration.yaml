@@ -179,6 +179,7 @@ paths:
       summary: Read the cluster's feature level
       description: A change that needs a feature of a higher level is refused with 409.
       x-role: viewer
+      x-releaser: true
       parameters: [$ref: stale]
       responses:
         200:

@@ -1,4 +1,4 @@
-# Rolling updates, and the history of units.
+# Rolling updates, releases, and the history of units.
 paths:
   /fleet/v1/rollouts:
     get:
@@ -31,6 +31,9 @@ paths:
             action: {type: string, enum: [pause, resume, rollback]}
             toRevision: {$ref: Count, description: "For a rollback. The default is the last healthy revision."}
             message: {type: string, description: "A message for the history."}
+            source: {$ref: Source}
+            force: {type: boolean, description: "A rollback may give a unit other data. Since 3.3.0."}
+            dryRun: {type: boolean, description: "For a rollback. A leader before 3.3.0 ignores it, so send it only from feature level 15."}
             warnings: {type: boolean, description: "Asks for status 200 if there are warnings, for example that a rollback overfills machines."}
             group:
               type: boolean
@@ -45,6 +48,17 @@ paths:
             properties:
               resumed: {$ref: Strings}
               alsoRolledBack: {$ref: Strings}
+              units: {type: array, items: {$ref: RolledBackUnit}, description: "In a dry run."}
+              rest:
+                type: array
+                description: The units that keep a release which the rollback undoes in part. A warning names them, too.
+                items:
+                  type: object
+                  required: [name, applicationName, releaseNumber]
+                  properties:
+                    name: {type: string}
+                    applicationName: {type: string}
+                    releaseNumber: {$ref: Count}
               warnings: {$ref: Strings}
         204: {$ref: Done}
         400: {$ref: Failure, description: "One of the units has no such rollout or revision."}
@@ -76,7 +90,91 @@ paths:
           schema: {anyOf: [$ref: History, $ref: Revision]}
         404: {$ref: UnitGone}
 
+  /fleet/v1/rollbacks:
+    post:
+      operationId: rollBackApplication
+      summary: Undo the newest release of an application, or return to an earlier one
+      description: >-
+        One transaction rolls back the units that the release has changed, and is a release itself. A second request goes further
+        back. A releaser may undo only its own releases. Needs feature level 15.
+      x-role: operator
+      x-releaser: true
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [application]
+          properties:
+            application: {type: string, description: "Its ID."}
+            release: {$ref: Count, description: "Returns to the state after this release."}
+            ifNewest: {$ref: Count, description: "Refuses the request unless this is the newest release."}
+            force: {type: boolean, description: "A unit may get other data."}
+            dryRun: {type: boolean}
+            message: {type: string, description: "For the history."}
+            source: {$ref: Source}
+      responses:
+        200:
+          description: What goes back, and what stays. The response to a repeated request has no warnings.
+          schema:
+            type: object
+            required: [result, newest, returnsTo, units, left, warnings]
+            properties:
+              result:
+                type: string
+                enum: [rolled-back, already-back, nothing]
+                description: >-
+                  With already-back, the release has been undone automatically. With nothing, it has no unit that can go back.
+                  In both cases, nothing changes.
+              reason: {type: string, description: "Why nothing changes."}
+              newest: {$ref: Count, description: "The newest release before the request."}
+              undoes: {$ref: Count, description: "The release that is undone, if the request has named none."}
+              returnsTo: {$ref: Count}
+              releaseNumber: {$ref: Count, description: "The release that the rollback has made."}
+              units: {type: array, items: {$ref: RolledBackUnit}}
+              left:
+                type: array
+                description: The units of the release that stay as they are.
+                items:
+                  type: object
+                  required: [name, cause, text]
+                  properties:
+                    name: {type: string}
+                    cause:
+                      type: string
+                      enum: [job, added, removed, gone, back]
+                      description: "A unit that is gone has left the application since. One that is back needs no rollback any more."
+                    text: {type: string, description: "A sentence for people."}
+              warnings: {$ref: Strings}
+        400: {$ref: Failure, description: "There is no such release, or an earlier unit file is refused."}
+        404: {$ref: Failure, description: "No application has this ID."}
+        409:
+          $ref: Failure
+          description: >-
+            Another release has arrived, the history lacks a revision that has not failed, or a unit would get other data.
+
   /fleet/v1/releases:
+    get:
+      operationId: listReleases
+      summary: List the releases of applications
+      description: An application keeps its latest 30 releases. Needs feature level 15.
+      x-role: viewer
+      x-releaser: true
+      parameters:
+        - {name: application, in: query, schema: {type: string}, description: "Only those of the application with this ID."}
+        - {name: newest, in: query, schema: {type: string, enum: ["yes"]}, description: "Only the newest one of each application."}
+        - {$ref: pageSize}
+        - {$ref: nextPageToken}
+        - {$ref: stale}
+      responses:
+        200:
+          description: A page of releases, the newest first.
+          schema:
+            type: object
+            properties:
+              releases: {type: array, items: {$ref: Release}}
+              nextPageToken: {$ref: PageToken}
+        404: {$ref: Failure, description: "No application has this ID."}
     post:
       operationId: release
       summary: Give containers with ReleasedBy= another digest of their repositories, in one transaction
@@ -104,6 +202,7 @@ paths:
             tag: {type: string, description: "As in the pulls."}
             ticket: {type: string, description: "Of the first pull. It says when the release has begun."}
             message: {type: string, description: "For the history."}
+            source: {$ref: Source}
             dryRun: {type: boolean}
       responses:
         200:
@@ -129,6 +228,62 @@ components:
       schema: {$ref: Error}
 
   schemas:
+    Source:
+      type: object
+      description: What the client states about its command, for the record of releases. Each text is cut to 64 bytes. Since 3.3.0.
+      properties:
+        id: {type: string, description: "Consecutive requests of one user with the same random ID make one release."}
+        login: {type: string, description: "The user's name on the client's computer."}
+        commit: {type: string, description: "The git commit of the files."}
+        dirty: {type: boolean, description: "The files differ from that commit."}
+
+    Release:
+      type: object
+      description: What one command has changed in an application. Only user is authenticated.
+      required: [application, applicationName, number, kind, created, user, login, commit, dirty, message, tag, verdict, reason, units]
+      properties:
+        application: {type: string, description: "Its ID."}
+        applicationName: {type: string}
+        number: {$ref: Count}
+        kind: {type: string, enum: [apply, release, rollback]}
+        created: {$ref: Time}
+        user: {type: string}
+        login: {type: string}
+        commit: {type: string}
+        dirty: {type: boolean}
+        message: {type: string}
+        tag: {type: string, description: "The tag that POST /releases has released."}
+        verdict:
+          type: string
+          enum: [running, paused, done, failed, rolled-back, replaced, unknown]
+          description: >-
+            With failed, a job or a rollout has failed, or a user has rolled back an open rollout. With rolled-back, the leader has
+            rolled back a unit. With replaced, a later release has come before the end. With unknown, a history has forgotten a revision.
+        reason: {type: string, description: "Of the rollout that has decided the verdict."}
+        undoneBy: {$ref: Count, description: "The rollback of the application that has undone the release."}
+        returnsTo: {$ref: Count, description: "Of such a rollback: it has returned to the state after this release."}
+        undoes: {$ref: Count, description: "Of such a rollback, unless its request has named a release."}
+        units:
+          type: array
+          items:
+            type: object
+            required: [name, change, revision, previousRevision]
+            properties:
+              name: {type: string}
+              change: {type: string, enum: [changed, added, removed]}
+              revision: {$ref: Count, description: "0 if the unit was removed."}
+              previousRevision: {$ref: Count, description: "0 if the unit was added."}
+
+    RolledBackUnit:
+      type: object
+      required: [name, fromRevision, toRevision]
+      properties:
+        name: {type: string}
+        fromRevision: {$ref: Count}
+        toRevision: {$ref: Count, description: "The revision whose unit file comes back."}
+        revision: {$ref: Count, description: "The new revision with that file. A dry run has none."}
+        skippedRevision: {$ref: Count, description: "The revision before the release, if it has failed."}
+
     Revision:
       type: object
       required: [revision, hash, state, reason, healthy, user, message, created, changed]
@@ -142,6 +297,10 @@ components:
           imageResolvedBy: {type: array, items: {type: string}, description: "The ids of the machines that have named that digest."}
           release: {type: string, description: "The released tag that the digest belongs to, instead of the tag in image."}
           releaser: {type: string, description: "The user who has released it."}
+          releaseNumber: {$ref: Count, description: "The release of its application that has made the revision."}
+          login: {type: string, description: "This and the next two as in that release."}
+          commit: {type: string}
+          dirty: {type: boolean}
           hash: {type: string}
           state:
             type: string

@@ -333,6 +333,7 @@ components:
             would be removed, unless the new number is 0 or allAtOnce is set. The error then has the reason replicas-down, and its
             detail has the names of those replicas, separated by spaces.
         expectMachines: {type: boolean, description: "Too few machines for a template with ReplicatedState=yes are only a warning."}
+        source: {$ref: Source}
         allowSharing:
           type: boolean
           description: >-
@@ -425,6 +426,7 @@ components:
         missesData: {type: boolean, description: "A machine has data of a name that the sticky unit uses, and the unit may start elsewhere. A warning names the machine."}
         taken: {type: boolean, description: "The request takes the unit from another application. A warning names both."}
         directory: {type: string, description: "With apply and without folder, if the unit changes: the directory of its application."}
+        releaseNumber: {$ref: Count, description: "With apply: the release of its application that has changed or added the unit."}
         pausedRevision: {$ref: Count, description: "With restart and allAtOnce: the revision whose rollout stays paused."}
         action:
           type: string

@@ -38,6 +38,8 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
 	fleetd/api/images/digests.c fleetd/api/images/digests.h fleetd/api/images/pull.c fleetd/api/images/pull.h \
 	fleetd/api/releases/memory.c fleetd/api/releases/memory.h fleetd/api/releases/releases.c fleetd/api/releases/releases.h \
+	fleetd/api/releases/record.c fleetd/api/releases/record.h fleetd/api/releases/rollbacks.c \
+	fleetd/api/releases/source.c fleetd/api/releases/source.h fleetd/api/units/rollback.c fleetd/api/units/rollback.h \
 	fleetd/api/releases/scope.c fleetd/api/releases/scope.h fleetd/api/releases/screen.c fleetd/api/releases/screen.h \
 	fleetd/api/units/batch_releases.c \
 	fleetd/api/labels.c fleetd/api/labels.h \

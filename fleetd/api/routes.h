@@ -67,6 +67,12 @@ api_step api_pull_ask;
 /* releases/releases.c */
 api_begin api_releases_post;
 
+/* releases/record.c */
+api_step api_releases_list;
+
+/* releases/rollbacks.c */
+api_begin api_rollbacks_post;
+
 /* events/events.c */
 api_step api_events_get;
 

@@ -48,7 +48,8 @@ static const struct feature_level levels[] = {
             "activated units that wait for jobs; switchovers; the return of a failed move; move --kept; "
             "RestrictServices=, PrivatePorts= and private_ports=all; ReplicatedState=; RebootDelaySec=; "
             "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
-    [15] = {"3.3.0", "rollouts that judge published URLs"},
+    [15] = {"3.3.0",
+            "rollouts that judge published URLs, the record of releases, the rollback of an application"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -142,6 +143,8 @@ static unsigned level_of_units(const Fleet__ChangeUnits *command)
 {
     unsigned level = command->user[0] != '\0' || command->message[0] != '\0' ? FEATURE_LEVEL_ROLLOUTS : 0;
 
+    if (command->release != NULL)
+        level = FEATURE_LEVEL_RELEASE_RECORD;
     for (size_t i = 0; i < command->n_changes; i++) {
         const unsigned needed = level_of_unit(command->changes[i]);
 
@@ -152,6 +155,8 @@ static unsigned level_of_units(const Fleet__ChangeUnits *command)
 
 static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
 {
+    if (command->release != NULL)
+        return FEATURE_LEVEL_RELEASE_RECORD;
     for (size_t i = 0; i < command->n_changes; i++)
         if (command->changes[i]->for_ports || command->changes[i]->n_closed > 0)
             return FEATURE_LEVEL_SERVING;

@@ -100,6 +100,8 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
     if ((before < FEATURE_LEVEL_DATA && registry->level >= FEATURE_LEVEL_DATA) ||
         (before < FEATURE_LEVEL_NEW_HOMES && registry->level >= FEATURE_LEVEL_NEW_HOMES))
         registry_homes_name_data(registry);
+    if (before < FEATURE_LEVEL_RELEASE_RECORD && registry->level >= FEATURE_LEVEL_RELEASE_RECORD)
+        registry_releases_begin(registry);
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
@@ -260,6 +262,7 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
         registry->user = NULL;
         registry->muted_count = 0;
         registry_index_changes(registry);
+        registry_releases_end_command(registry, command);
         registry->applying = false;
         registry_close_units(registry);
         registry->last.version = registry->version;
@@ -348,6 +351,7 @@ void registry_clear(struct registry *registry)
     registry_problems_clear(registry);
     registry_notices_clear(registry);
     registry_sites_clear(registry);
+    registry_releases_clear(registry);
     registry_homes_clear(registry);
     registry_moves_clear(registry);
     registry_security_clear(registry);

@@ -442,6 +442,9 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
     revision.legacy |= inherited_legacy(registry, unit, what);
     if (unit->revision_count == 0 && unit->content != what->content)
         begin_history(registry, unit);
+    if (registry->level >= FEATURE_LEVEL_RELEASE_RECORD && registry_rollout(unit) != NULL &&
+        rollout_is_paused_by_fault(registry_rollout(unit)))
+        unit->revisions[unit->revision_count - 1].ended_by_fault = true;
     registry_rollout_end(registry, unit, ROLLOUT_REPLACED, "");
     if (unit->revision_count > 0 && was_healthy && registry_newest_revision(unit)->state != ROLLOUT_REPLACED)
         unit->revisions[unit->revision_count - 1].healthy = true;

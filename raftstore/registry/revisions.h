@@ -21,6 +21,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/err.h"
 #include "base/str.h"
 
 #define REVISIONS_MAX 10u /* For each unit. Restarts, and revisions that copies run, come on top. */
@@ -54,6 +55,8 @@ struct registry_revision {
     bool resumed;          /* A user has resumed the rollout. */
     bool retried;          /* A repeated "apply" has continued the rollout after a fault. */
     bool paused_for_ports; /* Its failed instances lack a port. The leader continues it. */
+    bool ended_by_fault;   /* It was replaced while a fault had paused it, or is DONE although it failed. */
+    uint64_t release_id;   /* Of the release that has made it (releases/releases.h); 0: none has. */
     uint64_t since;        /* The registry's version when the rollout began, or was resumed or retried. */
     uint64_t restart;      /* A rollout of a restart: the registry's version when it began; 0: it is none. */
     uint64_t wall_ms, changed_wall_ms; /* When it was stored, and when its state has changed. */
@@ -76,6 +79,19 @@ static inline bool rollout_is_paused_by_fault(const struct registry_revision *ro
 {
     return rollout->state == ROLLOUT_PAUSED &&
            (rollout->failed.count > 0 || rollout->paused_for_needs != 0 || rollout->stalled_ms != 0);
+}
+
+/* No rollback chooses such a revision. One that nobody has watched to its end has not failed. */
+static inline bool revision_has_failed(const struct registry_revision *revision)
+{
+    return !revision->healthy && (revision->state == ROLLOUT_FAILED || revision->ended_by_fault ||
+                                  rollout_is_paused_by_fault(revision));
+}
+
+/* Only the leader makes a revision without a user. */
+static inline bool revision_is_automatic_rollback(const struct registry_revision *revision)
+{
+    return revision->back && revision->user[0] == '\0';
 }
 
 /* Whether 'since' is later than the beginning of the rollout. */
@@ -107,6 +123,8 @@ const struct registry_revision *registry_revision_before(const struct registry_u
 /* The revision that a rollback to 'number' brings back; 0 means registry_revision_before(). NULL: there is no
  * such revision, or the unit has its content already. */
 const struct registry_revision *registry_rollback_target(const struct registry_unit *unit, unsigned number);
+/* Says why there is none: -EINVAL. */
+int registry_check_rollback(const struct registry_unit *unit, unsigned number, struct err *err);
 
 /* The content that the unit is to have when its rollout is done. */
 const struct registry_content *registry_wanted_content(const struct registry_unit *unit);

@@ -17,6 +17,18 @@ const struct registry_revision *registry_rollback_target(const struct registry_u
     return to != NULL && to->content != registry_wanted_content(unit) ? to : NULL;
 }
 
+int registry_check_rollback(const struct registry_unit *unit, unsigned number, struct err *err)
+{
+    if (registry_rollback_target(unit, number) != NULL)
+        return 0;
+    if (number > 0)
+        return err_set(err, -EINVAL, "unit %s has no revision %u with a different unit file", unit->name,
+                       number);
+    return err_set(err, -EINVAL,
+                   "unit %s has no earlier revision that was healthy and has a different unit file",
+                   unit->name);
+}
+
 static int check_state(struct registry *registry, const struct registry_unit *unit,
                        const Fleet__RolloutChange *change)
 {
@@ -25,6 +37,7 @@ static int check_state(struct registry *registry, const struct registry_unit *un
     const bool goes_on = state == ROLLOUT_RUNNING || (rollout != NULL && rollout->unfinished);
     const bool waits_for_needs = rollout != NULL && rollout->paused_for_needs != 0;
     const bool waits_for_ports = rollout != NULL && rollout->paused_for_ports;
+    struct err err = {0};
 
     /* A user's pause keeps the leader from continuing the rollout. */
     if ((waits_for_needs || waits_for_ports) && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE)
@@ -49,14 +62,9 @@ static int check_state(struct registry *registry, const struct registry_unit *un
             return 0;
         return registry_refuse(registry, -EINVAL, "no rollout of unit %s is paused", unit->name);
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK:
-        if (registry_rollback_target(unit, change->back_to) != NULL)
+        if (registry_check_rollback(unit, change->back_to, &err) == 0)
             return 0;
-        if (change->back_to > 0)
-            return registry_refuse(registry, -EINVAL, "unit %s has no revision %u with a different unit file",
-                                   unit->name, change->back_to);
-        return registry_refuse(
-            registry, -EINVAL,
-            "unit %s has no earlier revision that was healthy and has a different unit file", unit->name);
+        return registry_refuse(registry, -EINVAL, "%s", err.text);
     default: return registry_refuse(registry, -EINVAL, "%s", "unknown rollout step");
     }
 }
@@ -165,6 +173,20 @@ static void go_back(struct registry *registry, const struct registry_unit *unit,
     registry_change_content(registry, &back, &about);
 }
 
+/* A rollout that was not healthy has not failed if it had nothing to watch, or has left out machines. */
+static bool ends_by_fault(const struct registry *registry, const struct registry_unit *unit,
+                          const Fleet__RolloutChange *end)
+{
+    if (registry->level < FEATURE_LEVEL_RELEASE_RECORD || end->healthy)
+        return false;
+    if (end->n_failed > 0)
+        return true;
+    if (end->unfinished || registry_newest_revision(unit)->unfinished || unit->requirements->global)
+        return false;
+    return registry_wanted_state(unit) == UNIT_STATE_LAUNCHED &&
+           registry_rollout_instance(registry, unit, 0) != NULL;
+}
+
 static void end_rollout(struct registry *registry, struct registry_unit *unit,
                         const Fleet__RolloutChange *change)
 {
@@ -211,6 +233,7 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE:
         newest->healthy = newest->healthy || change->healthy;
+        newest->ended_by_fault = newest->ended_by_fault || ends_by_fault(registry, unit, change);
         end_rollout(registry, unit, change);
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE:
@@ -234,12 +257,12 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
 
 int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command)
 {
-    for (size_t i = 0; i < command->n_changes; i++) {
-        const int r = check_change(registry, command->changes[i]);
+    int r = registry_releases_check_undo(registry, command->release);
 
-        if (r < 0)
-            return r;
-    }
+    for (size_t i = 0; i < command->n_changes && r >= 0; i++)
+        r = check_change(registry, command->changes[i]);
+    if (r < 0)
+        return r;
     registry->version++;
     /* A command may name a unit twice. Each change must be valid after the one before it. */
     for (size_t i = 0; i < command->n_changes; i++)

@@ -52,6 +52,14 @@ void snapshot_write(struct snapshot_writer *writer, const ProtobufCMessage *mess
     writer->count++;
 }
 
+void snapshot_write_packed(struct snapshot_writer *writer, const uint8_t *record, size_t size)
+{
+    GROW(writer->bytes, writer->capacity, writer->size + size);
+    memcpy(writer->bytes + writer->size, record, size);
+    writer->size += size;
+    writer->count++;
+}
+
 uint8_t *registry_pack_record(Fleet__SnapshotRecord__RecordCase kind, const ProtobufCMessage *message,
                               size_t *ret_size)
 {

@@ -74,6 +74,12 @@ struct registry_reboots {
     size_t open_count, active_count, halting_count;
 };
 
+struct registry_releases {
+    struct name_map lists; /* The struct release_list of each application (releases/releases.h). */
+    /* While a command is applied: its units with another file, and the applications that lose a unit. */
+    struct name_map changed, left;
+};
+
 struct registry {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
     struct cluster_history history;
@@ -119,6 +125,7 @@ struct registry {
     struct registry_credentials credentials;
     struct registry_reboots reboots;
     struct registry_notices notices;
+    struct registry_releases releases;
     struct registry_address *addresses, *addresses_by_text;
     struct registry_result last;
     struct registry_changes changes;
@@ -188,6 +195,8 @@ typedef int section_reader(struct registry *registry, const Fleet__SnapshotRecor
 
 /* Appends a snapshot record with its length before it. */
 void snapshot_write(struct snapshot_writer *writer, const ProtobufCMessage *message);
+/* Appends a record that registry_pack_record() has encoded. */
+void snapshot_write_packed(struct snapshot_writer *writer, const uint8_t *record, size_t size);
 /* Encodes a single record in the same way. The caller frees it. */
 uint8_t *registry_pack_record(Fleet__SnapshotRecord__RecordCase kind, const ProtobufCMessage *message,
                               size_t *ret_size);
@@ -467,6 +476,25 @@ void registry_sites_note_change(struct registry *registry, struct registry_unit 
 section_writer registry_write_sites;
 section_reader registry_restore_site;
 void registry_sites_clear(struct registry *registry);
+
+/* ---- releases/ ---- */
+
+/* The unit has got a revision. 'is_added': the command has created the unit. */
+void registry_releases_note_revision(struct registry *registry, const struct registry_unit *unit,
+                                     bool is_added);
+/* An "apply" is about to destroy the unit. */
+void registry_releases_note_removal(struct registry *registry, const struct registry_unit *unit);
+/* The unit is about to leave its application for the set 'to'; 0: it is about to be destroyed. */
+void registry_releases_note_leave(struct registry *registry, const struct registry_unit *unit, uint64_t to);
+/* Refuses the rollback of an application if a release has arrived since its choice. 'note' may be NULL. */
+int registry_releases_check_undo(struct registry *registry, const Fleet__ReleaseNote *note);
+/* Records what the functions above have noted. The indexes must be current. */
+void registry_releases_end_command(struct registry *registry, const Fleet__Command *command);
+/* The cluster has reached FEATURE_LEVEL_RELEASE_RECORD. The caller opens all units. */
+void registry_releases_begin(struct registry *registry);
+section_writer registry_write_releases;
+section_reader registry_restore_release;
+void registry_releases_clear(struct registry *registry);
 
 /* ---- runs.c ---- */
 

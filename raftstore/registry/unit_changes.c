@@ -317,6 +317,8 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     change_any(registry, &now);
     if (unit == NULL)
         begin_revision(registry, find_unit(registry, change->name), &revision, false);
+    if (is_new)
+        registry_releases_note_revision(registry, find_unit(registry, change->name), unit == NULL);
     if (is_new && !was_launched)
         registry_rollout_start_anew(find_unit(registry, change->name));
     registry_update_copies(registry, find_unit(registry, change->name));
@@ -353,8 +355,10 @@ static void defer_content(struct registry *registry, const Fleet__UnitChange *ch
     revision.deferred = revision.at_once = true;
     revision.file_replicas = change->file_replicas;
     revision.legacy = change->legacy;
-    if (revision.content != NULL && revision.content != registry_wanted_content(unit))
+    if (revision.content != NULL && revision.content != registry_wanted_content(unit)) {
         begin_revision(registry, unit, &revision, true);
+        registry_releases_note_revision(registry, unit, false);
+    }
     rest.has_text = rest.roll = false;
     rest.file_replicas = 0;
     change_any(registry, &rest);
@@ -482,6 +486,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
 
         if (registry_unit_check_change(registry, change) < 0)
             continue;
+        if (change->destroy && command->release != NULL)
+            registry_releases_note_removal(registry, unit);
         if (change->destroy) {
             registry_keep_success(registry, change->name);
             registry_sites_note_change(registry, find_unit(registry, change->name),

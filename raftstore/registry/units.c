@@ -406,6 +406,7 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
     if (change->destroy) {
         strlist_add(&registry->changes.units, unit->name);
         registry_home_note_destroy(registry, unit);
+        registry_releases_note_leave(registry, unit, 0);
         unit_destroy(registry, unit);
         registry_home_refile(registry, change->name);
         return;
@@ -422,6 +423,7 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
         changed = unit_set_text(registry, unit, &change->text);
     }
     if (change->set != 0 && change->set != unit->set) {
+        registry_releases_note_leave(registry, unit, change->set);
         unit->set = change->set;
         strlist_add(&registry->changes.units, unit->name);
     }

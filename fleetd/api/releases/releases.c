@@ -86,11 +86,13 @@ struct release {
     struct name_set surveyed; /* The IDs of the applications whose units are in 'triggered'. */
     struct strlist triggered;
     bool lacks_pull;
+    char *first_tag; /* The tag that the first unit gets; NULL: unknown. */
 };
 
 static void release_done(struct release *release)
 {
     json_decref(release->body);
+    free(release->first_tag);
     name_set_done(&release->surveyed);
     strlist_done(&release->triggered);
 }
@@ -171,6 +173,8 @@ static int add_item(struct release *release, const json_t *wish, json_t *items, 
     if (pull == NULL)
         return err_set(err, -ESTALE,
                        "unit %s: this leader has not resolved the tag to that digest: pull again", name);
+    if (release->first_tag == NULL)
+        release->first_tag = release_tag(api_wanted_requirements(unit)->quadlet, release->tag);
     http_json_set_text(item, "desiredState", state_for(release, unit));
     json_object_set_new(item, "options", released_options(unit, release->tag, pull));
     return 0;
@@ -210,10 +214,13 @@ static int read_release(struct batch *batch, struct api_request *request, const 
     if (r < 0)
         return r;
     batch->is_release = true;
-    r = batch_read_json(
-        batch,
-        json_pack("{s:O, s:s, s:b}", "units", items, "message", release.message, "dryRun", release.dry_run),
-        err);
+    r = batch_read_json(batch,
+                        json_pack("{s:O, s:s, s:b, s:O*, s:s}", "units", items, "message", release.message,
+                                  "dryRun", release.dry_run, "source", http_json_get(release.body, "source"),
+                                  "tag", release.first_tag ?: ""),
+                        err);
+    batch->note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_RELEASE;
+    batch->note.tag = (char *)json_string_value(json_object_get(batch->body, "tag"));
     for (size_t i = 0; i < batch->count && r >= 0 && !release.dry_run && api_earlier(request) == NULL; i++)
         release_note_order(request, batch->items[i].name, release.ticket);
     return r;
@@ -226,10 +233,26 @@ int api_releases_post(struct api_request *request, const Fleet__ApiRequest *mess
 
 /* ---- rollbacks ---- */
 
+/* A revision after 'target' with which another user has changed the unit file; NULL: there is none. */
+static const struct registry_revision *find_foreign(const struct api_request *request,
+                                                    const struct registry_unit *unit,
+                                                    const struct registry_revision *target)
+{
+    _cleanup_(freep) char *user = api_describe_user(request);
+
+    if (registry_level(api_registry(request)) < FEATURE_LEVEL_RELEASE_RECORD)
+        return NULL;
+    for (const struct registry_revision *later = registry_newest_revision(unit); later > target; later--)
+        if (later->content != later[-1].content && !revision_is_automatic_rollback(later) &&
+            !streq(later->user, user))
+            return later;
+    return NULL;
+}
+
 int api_release_check_rollback(const struct api_request *request, Fleet__RolloutChange *step, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), step->unit);
-    const struct registry_revision *target = registry_rollback_target(unit, step->back_to);
+    const struct registry_revision *target = registry_rollback_target(unit, step->back_to), *foreign;
 
     if (!api_is_releaser(request))
         return 0;
@@ -250,6 +273,11 @@ int api_release_check_rollback(const struct api_request *request, Fleet__Rollout
                        "unit %s: revision %u has never been healthy on all instances, and a rollback skips "
                        "UpdateCanary=; to run its image, release its tag",
                        unit->name, target->number);
+    foreign = find_foreign(request, unit, target);
+    if (foreign != NULL)
+        return err_set(err, -EACCES,
+                       "unit %s: revision %u is another user's, which only an operator may undo", unit->name,
+                       foreign->number);
     step->back_to = target->number;
     return check_pause(request, unit, err);
 }

@@ -9,7 +9,7 @@
 int api_release_find(const struct api_request *request, const char *name, const char *tag,
                      const struct registry_unit **ret, struct err *err);
 
-/* Refuses a releaser's rollback unless it changes only the release: -EACCES. Sets
+/* Refuses a releaser's rollback unless it undoes only releases of that client's own images: -EACCES. Sets
  * the step's 'back_to'. */
 int api_release_check_rollback(const struct api_request *request, Fleet__RolloutChange *step,
                                struct err *err);

@@ -7,12 +7,14 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/releases/source.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/releases/releases.h"
 #include "raftstore/registry/replicas.h"
 
 /* ---- answering ---- */
@@ -47,6 +49,19 @@ static const struct registry_revision *find_rollout(const struct registry_unit *
         if (unit->revisions[i].since == version && unit->revisions[i].state != ROLLOUT_NONE)
             return &unit->revisions[i];
     return registry_rollout(unit);
+}
+
+/* The number of the release to which this version of the registry belongs; 0: the unit has no part in it. */
+static unsigned find_release(const struct registry *registry, const struct registry_unit *unit,
+                             uint64_t version)
+{
+    for (size_t i = unit->revision_count; i-- > 0;) {
+        const struct registry_release *release = registry_release_of(registry, unit, &unit->revisions[i]);
+
+        if (release != NULL && release->id <= version)
+            return version <= release->version ? release->number : 0;
+    }
+    return 0;
 }
 
 static void add_warnings(json_t *json, const struct strlist *warnings)
@@ -104,6 +119,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         json_object_set_new(json, "created", json_boolean(item->created));
     if (item->apply && !repeated)
         http_json_set_text(json, "action", action_word(item, unit, rollout));
+    if (unit != NULL && item->apply && !batch->dry_run && (repeated || item->action != APPLY_NOTHING))
+        http_json_set_nonzero(json, "releaseNumber", find_release(batch->registry, unit, version));
     http_json_set_if_true(json, "retried", batch_retries(item));
     if (item->stays_paused && rollout != NULL)
         http_json_set_nonzero(json, "pausedAt", rollout->changed_wall_ms);
@@ -314,6 +331,15 @@ static bool fill_unchanged(const struct item *item, Fleet__UnitChange *change)
     return joins || batch_retries(item);
 }
 
+/* "destroy" makes no release, but the units that "apply" prunes belong to its release. */
+static bool is_apply(const struct batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].apply)
+            return true;
+    return batch->has_source;
+}
+
 static int batch_propose(struct batch *batch, struct api_request *request)
 {
     const size_t most = 2 * batch->count + batch->pruned.count;
@@ -355,6 +381,8 @@ static int batch_propose(struct batch *batch, struct api_request *request)
     body.changes = list;
     if (registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS)
         body.message = (char *)batch->message;
+    if (is_apply(batch))
+        body.release = api_source_for_command(batch->registry, &batch->note);
     return (batch->dry_run ? api_propose_dry_run : api_propose)(request, &body.base, batch_applied);
 }
 

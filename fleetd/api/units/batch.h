@@ -81,6 +81,8 @@ struct batch {
     struct strlist pruned;       /* Units that are destroyed because their directory has them no more. */
     struct unit_changes changes; /* One for each item, and then the pruned units. */
     const char *message;         /* For the history. Borrowed from the body. */
+    Fleet__ReleaseNote note;     /* For the record of releases. It borrows from the body. */
+    bool has_source;             /* The client has stated its command, so that is a release. */
     struct survey *survey;       /* Of the hosts' credentials; NULL: the machines were not asked. */
     bool may_survey; /* The cluster supplies credentials, so the hosts are asked for unknown ones. */
     struct strlist unsurveyed; /* Without a survey: the credentials that it must ask for. */

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
 #include "fleetd/api/images/digests.h"
+#include "fleetd/api/releases/source.h"
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
@@ -114,9 +115,12 @@ int batch_read_json(struct batch *batch, json_t *body, struct err *err)
         {"repositories", .array = &batch->repositories},
         {"units", .array = &units},
     };
-    const int r = http_json_read(body, members, ARRAY_SIZE(members), err);
+    int r = http_json_read(body, members, ARRAY_SIZE(members), err);
 
     batch->body = body;
+    if (r >= 0)
+        r = api_source_read(body, &batch->note, err);
+    batch->has_source = r > 0;
     return r < 0 ? err_prefix(err, r, "unable to decode body") : read_items(batch, units, err);
 }
 

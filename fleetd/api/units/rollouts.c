@@ -16,15 +16,15 @@
 #include "fleetd/api/authorize.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
+#include "fleetd/api/releases/record.h"
 #include "fleetd/api/releases/releases.h"
 #include "fleetd/api/releases/scope.h"
+#include "fleetd/api/releases/source.h"
 #include "fleetd/api/routes.h"
-#include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/needs.h"
+#include "fleetd/api/units/rollback.h"
 #include "fleetd/api/units/rollout_group.h"
-#include "fleetd/api/units/rules.h"
 #include "fleetd/http/json.h"
-#include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/jobs/expiry.h"
 #include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "protocol/api_reasons.h"
@@ -113,6 +113,7 @@ static json_t *revision_json(const struct api_request *request, const struct reg
                 (revision == unit->revisions || revision[-1].restart != revision->restart)
             ? "restart"
             : revision->message);
+    api_record_describe_revision(json, api_registry(request), unit, revision);
     set_count(json, "created", revision->wall_ms > 0, revision->wall_ms);
     set_count(json, "changed", revision->changed_wall_ms > 0, revision->changed_wall_ms);
     return json;
@@ -424,6 +425,8 @@ struct wish {
     uint64_t back_to;
     bool warns; /* The client takes a response with warnings. */
     bool with_group;
+    bool dry_run, force; /* Of a rollback. */
+    Fleet__ReleaseNote note;
 };
 
 static void wish_done(struct wish *wish)
@@ -447,16 +450,23 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
         {"toRevision", .count = &wish->back_to},
         {"warnings", .flag = &wish->warns},
         {"group", .flag = &wish->with_group},
+        {"dryRun", .flag = &wish->dry_run},
+        {"force", .flag = &wish->force},
         {"units", .array = ret_units},
     };
     int i, r = api_read_body(message, members, ARRAY_SIZE(members), &wish->body, err);
 
+    if (r >= 0)
+        r = api_source_read(wish->body, &wish->note, err);
     if (r < 0)
         return r;
+    wish->note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_ROLLBACK;
     i = STR_INDEX(words, action);
     if (i < 0)
         return err_set(err, -EINVAL, "\"action\" must be one of pause, resume, rollback");
     wish->step = (Fleet__RolloutStep)i;
+    if (wish->dry_run && wish->step != FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
+        return err_set(err, -EINVAL, "only a rollback has a dry run");
     if (wish->with_group && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
         wish->warns = true; /* The response has a body in any case. */
     return api_check_list(*ret_units, "units", CHANGES_PER_COMMAND_MAX, err);
@@ -493,12 +503,8 @@ static char *make_reason(const struct api_request *request, const struct wish *w
         [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME] = "resumed",
         [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK] = "rolled back",
     };
-    _cleanup_(freep) char *user = api_describe_user(request);
-    const bool is_root = request->caller.kind == ACCESS_LOCAL && request->caller.uid == 0;
 
-    return xasprintf("%s by %s%s%s%s", words[wish->step], is_root ? "root" : "",
-                     is_root ? user + strlen("uid 0") : user, wish->message[0] != '\0' ? ": " : "",
-                     wish->message);
+    return api_rollout_reason(request, words[wish->step], wish->message);
 }
 
 static void free_response(void *response)
@@ -546,30 +552,14 @@ struct rollback_context {
 static int check_rollbacks(void *data, const struct rollback_group *group, struct err *err)
 {
     const struct rollback_context *context = data;
-    struct api_request *request = context->request;
     Fleet__ChangeRollouts *body = context->body;
-    _cleanup_(changes_done) struct unit_changes changes;
-    size_t replicas = 0;
+    _cleanup_(strlist_done) struct strlist warnings = {0};
     int r;
 
     body->n_changes = context->named + group->names.count - group->required;
-    changes_init(&changes, WAY_ROLLBACK, api_registry(request), api_scheduler(request), body->n_changes);
-    changes.wall_ms = api_wall_ms(request->api);
-    changes_add_rollbacks(&changes, body);
-    r = changes_check(&changes, err);
-    if (r < 0)
-        return r;
-    /* A revision that came without steps goes back without them, and so does that of a stopped template. */
-    for (size_t i = 0; i < body->n_changes; i++) {
-        const struct registry_unit *unit = registry_unit(api_registry(request), body->changes[i]->unit);
-
-        if (registry_newest_revision(unit)->at_once || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
-            replicas += unit->replicas.number_count;
-    }
-    r = api_check_load(api_registry(request), api_scheduler(request), replicas, err);
-    CHANGES_FOREACH (change, &changes)
-        for (size_t i = 0; i < change->warnings.count && r >= 0; i++)
-            add_warning(request, context->wish, "unit %s: %s", change->name, change->warnings.items[i]);
+    r = api_rollback_check(context->request, body, context->wish->force, &warnings, err);
+    for (size_t i = 0; i < warnings.count; i++)
+        add_warning(context->request, context->wish, "%s", warnings.items[i]);
     return r;
 }
 
@@ -610,6 +600,34 @@ static int complete_rollback(struct api_request *request, const struct wish *wis
     return r;
 }
 
+/* Names the failed revisions that the user has asked for, and the rest of the units' releases. A dry run also
+ * names the revisions, and has the refusal that the registry would give. */
+static int describe_rollback(struct api_request *request, const struct wish *wish,
+                             const Fleet__ChangeRollouts *body, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist warnings = {0};
+    _cleanup_(json_decrefp) json_t *units = json_array(), *rest = api_rollback_rest(request, body, &warnings);
+
+    for (size_t i = 0; i < body->n_changes; i++) {
+        const Fleet__RolloutChange *step = body->changes[i];
+        const struct registry_unit *unit = registry_unit(api_registry(request), step->unit);
+        const struct registry_revision *to = registry_rollback_target(unit, step->back_to);
+
+        if (to == NULL)
+            return wish->dry_run ? registry_check_rollback(unit, step->back_to, err) : 0;
+        if (revision_has_failed(to))
+            add_warning(request, wish, "unit %s: revision %u was never healthy", unit->name, to->number);
+        json_array_append_new(units, api_rollback_json(unit->name, step->revision, to->number));
+    }
+    for (size_t i = 0; i < warnings.count; i++)
+        add_warning(request, wish, "%s", warnings.items[i]);
+    if (wish->warns)
+        http_json_set_array(request->work, "rest", json_incref(rest));
+    if (wish->dry_run)
+        http_json_set_array(request->work, "units", json_incref(units));
+    return 0;
+}
+
 /* Warns if the unit went back with another one. Returns whether that leaves nothing to do for it. */
 static bool warn_if_back(struct api_request *request, const struct wish *wish, const char *name,
                          const struct strlist *names)
@@ -638,7 +656,7 @@ static bool warn_if_back(struct api_request *request, const struct wish *wish, c
 }
 
 /* The required units of 'group' are the request's own. Only a rollback has others. */
-static int propose(struct api_request *request, const struct wish *wish, struct rollback_group *group,
+static int propose(struct api_request *request, struct wish *wish, struct rollback_group *group,
                    struct err *err)
 {
     const struct strlist *units = &group->names;
@@ -657,25 +675,18 @@ static int propose(struct api_request *request, const struct wish *wish, struct 
             r = fill_change(request, wish, units->items[i], list[body.n_changes++], err);
     if (body.n_changes == 0)
         return on_applied(request, err);
-    if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
+    if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
+        body.release = api_source_for_command(api_registry(request), &wish->note);
         r = complete_rollback(request, wish, group, group_reason, &body, err);
+        if (r >= 0)
+            r = describe_rollback(request, wish, &body, err);
+    }
     if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME && wish->with_group)
         for (size_t i = 0; i < body.n_changes; i++)
             tell(request, "resumed", changes[i].unit);
-    return r < 0 ? r : api_propose(request, &body.base, on_applied);
-}
-
-static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message,
-                      const struct strlist *units)
-{
-    _cleanup_(strlist_done) struct strlist turns = {0};
-
-    strlist_add(&turns, API_LARGE_TURN);
-    for (size_t i = 0; i < units->count; i++) {
-        strlist_add(&turns, units->items[i]);
-        api_add_rollback_turns(api_registry(request), units->items[i], &turns);
-    }
-    return api_request_take_turn(request, message, &turns);
+    if (r < 0)
+        return r;
+    return (wish->dry_run ? api_propose_dry_run : api_propose)(request, &body.base, on_applied);
 }
 
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
@@ -699,7 +710,7 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
     group.required = group.names.count;
     if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
         scheduler_rollback_group(api_scheduler(request), false, &group);
-        if (!take_turn(request, message, &group.names))
+        if (!wish.dry_run && !api_rollback_take_turn(request, message, &group.names))
             return 0;
     }
     wish.reason = make_reason(request, &wish);

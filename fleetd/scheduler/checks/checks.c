@@ -86,15 +86,24 @@ const struct check *check_row(size_t index)
     return index < ARRAY_SIZE(checks) ? &checks[index] : NULL;
 }
 
+static bool can_force_rollback(const struct unit_changes *changes)
+{
+    return changes->way == WAY_ROLLBACK && registry_level(changes->registry) >= FEATURE_LEVEL_RELEASE_RECORD;
+}
+
 /* Turns a check's result into its verdict. The reason of a paused rollout need not name the unit. */
 static int judge(const struct unit_changes *changes, const struct check *check, struct unit_change *culprit,
                  int r, const struct err *why, struct err *err)
 {
     const enum check_verdict verdict = check->verdicts[changes->way];
-    const char *advice = verdict == CHECK_FORCE ? "; to allow it, use fleetctl apply --force" : "";
+    const char *advice = "";
 
     if (r >= 0)
         return 0;
+    if (verdict == CHECK_FORCE && can_force_rollback(changes))
+        advice = "; to allow it, use --force";
+    else if (verdict == CHECK_FORCE)
+        advice = "; to allow it, use fleetctl apply --force";
     if (verdict == CHECK_WARN || (verdict == CHECK_FORCE && changes->is_forced)) {
         change_warn(culprit ?: changes->items, "%s", why->text);
         return 0;

@@ -41,6 +41,7 @@ static const struct section {
     {RECORD_KIND(NOTICE), COUNT(notices), registry_write_notices, registry_restore_notice, true},
     {RECORD_KIND(LOST_USE), COUNT(lost_uses), registry_write_lost_uses, registry_restore_lost_use, true},
     {RECORD_KIND(SITE), COUNT(sites), registry_write_sites, registry_restore_site, true},
+    {RECORD_KIND(RELEASE), COUNT(releases), registry_write_releases, registry_restore_release, true},
 };
 
 static uint64_t *count_of(Fleet__SnapshotHeader *header, const struct section *section)

@@ -657,6 +657,9 @@ const size_t swarm_command_count = ARRAY_SIZE(swarm_commands);
 
 static bool has_command(const char *route)
 {
+    /* It changes several apps at once, so it has seeds of its own (releases.c). */
+    if (streq(route, "POST rollbacks"))
+        return true;
     for (size_t i = 0; i < swarm_command_count; i++)
         if (streq(swarm_commands[i].route, route))
             return true;

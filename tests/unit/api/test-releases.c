@@ -181,7 +181,7 @@ static void a_release_is_one_transaction(void **state)
     assert_release(world, WEB, "v2", DIGEST("b"));
     assert_release(world, MIGRATE, "v2", DIGEST("b"));
     send_as(world, &ci, "GET", "history/" WEB, NULL);
-    assert_has(world, "\"release\":\"v2\",\"releaser\":\"client ci\"");
+    assert_has(world, "\"release\":\"v2\",\"releaseNumber\":2,\"releaser\":\"client ci\"");
 
     release(world, "", DIGEST("b"));
     assert_lacks(world, "\"changed\"");
@@ -568,9 +568,12 @@ static const struct {
     {"GET", "history", true, NULL},
     {"GET", "journal", true, NULL},
     {"POST", "journals", false, "{\"units\":[\"%s\"],\"follow\":[\"*\"],\"fields\":\"all\"}"},
+    {"GET", "level", false, NULL},
     {"GET", "machines", false, NULL},
     {"POST", "pull", false, "{\"release\":true,\"unit\":\"%s\"}"},
+    {"GET", "releases", false, NULL},
     {"POST", "releases", false, "{\"ticket\":\"1-1\",\"units\":[{\"name\":\"%s\"}]}"},
+    {"POST", "rollbacks", false, "{\"application\":\"%s\"}"},
     {"GET", "rollouts", false, NULL},
     {"GET", "rollouts", true, NULL},
     {"POST", "rollouts", false, "{\"action\":\"rollback\",\"UNITS\":[\"%s\"]}"},
@@ -612,7 +615,7 @@ static unsigned try_route(struct world *world, const struct api_route *route, co
 static void check_allowed(struct world *world, const struct api_route *route, const char *body)
 {
     static const char *const queries[] = {"", "?revision=1&past=yes&lost=yes", "?stale=yes"};
-    const bool is_application = streq(route->resource, "applications");
+    const bool is_application = streq(route->resource, "applications") || streq(route->resource, "rollbacks");
     char own[REGISTRY_SET_KEY_SIZE], other[REGISTRY_SET_KEY_SIZE];
     _cleanup_(freep) char *missing = NULL;
 
@@ -621,7 +624,9 @@ static void check_allowed(struct world *world, const struct api_route *route, co
     for (size_t i = 0; i < ARRAY_SIZE(queries); i++) {
         const unsigned status = try_route(world, route, body, is_application ? own : MIGRATE, queries[i]);
 
-        if (status == 403 || status == 404 || strstr(world->body, HIDDEN) != NULL)
+        /* The releaser has made no release that it could undo. */
+        if ((status == 403) != streq(route->resource, "rollbacks") || status == 404 ||
+            strstr(world->body, HIDDEN) != NULL)
             fail_msg("%s %s%s: %s", route->method->name, route->resource, queries[i], world->body);
     }
     if (!route->item && body == NULL)

@@ -214,6 +214,15 @@ static void append_machine(struct strbuf *to, struct filler *filler)
     append_record(to, machine);
 }
 
+static void append_release(struct strbuf *to, struct filler *filler)
+{
+    Fleet__SnapshotRelease *release = fill(filler, &fleet__snapshot_release__descriptor);
+
+    release->number += 100; /* It undoes earlier ones. */
+    release->note->set = release->note->if_version = 0;
+    append_record(to, release);
+}
+
 static void append_other_records(struct strbuf *to, struct filler *filler, char *hash)
 {
     Fleet__SnapshotRequest *request = fill(filler, &fleet__snapshot_request__descriptor);
@@ -267,6 +276,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, notice);
     append_record(to, fill(filler, &fleet__lost_use__descriptor));
     append_record(to, fill(filler, &fleet__snapshot_site__descriptor));
+    append_release(to, filler);
 }
 
 static Fleet__SnapshotHeader *make_header(struct filler *filler)
@@ -291,6 +301,7 @@ static Fleet__SnapshotHeader *make_header(struct filler *filler)
     header->destroyed = header->join_tokens = header->removed = header->clients = header->credentials = 1;
     header->events = header->problems = header->homes = header->reboots = header->digests = header->moves = 1;
     header->resolutions = header->addresses = header->notices = header->lost_uses = header->sites = 1;
+    header->releases = 1;
     return header;
 }
 

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses what the rollback of an application changes, and what it leaves. docs/design/releases.md has the
+ * rules. Whether the chosen unit files may come back is for the table of checks to say. Pure. */
+#pragma once
+
+#include "raftstore/registry/releases/releases.h"
+
+enum undo_fate {
+    UNDO_GOES_BACK,
+    /* The unit stays as it is: */
+    UNDO_JOB,         /* An earlier unit file would run it again. */
+    UNDO_ADDED,       /* A release that is undone has added it. */
+    UNDO_REMOVED,     /* One has removed it. */
+    UNDO_GONE,        /* It has left the application since, or was created anew. */
+    UNDO_ROLLED_BACK, /* The leader has rolled it back. */
+    UNDO_UNCHANGED,   /* It has the unit file to which it would return. */
+    /* The rollback is refused: */
+    UNDO_FORGOTTEN,  /* Its history lacks the revision before the release. */
+    UNDO_ALL_FAILED, /* That revision has failed, and so has each earlier one. */
+};
+
+struct undo_unit {
+    const char *name; /* Borrowed until the next command. */
+    enum undo_fate fate;
+    unsigned release;  /* The first release that has changed it, among those that are undone. */
+    unsigned previous; /* Its revision before that release. */
+    /* The following fields are for UNDO_GOES_BACK. */
+    unsigned from, to;
+    bool skips;        /* 'previous' has failed, so 'to' is an earlier revision. */
+    unsigned revision; /* The one that the rollback has added. Only undo_recall() sets it. */
+};
+
+struct undo {
+    unsigned newest;     /* The application's newest release before the rollback. */
+    unsigned undoes;     /* The one release that is undone; 0: all after 'returns_to' are. */
+    unsigned returns_to; /* 0: the state before the first release. */
+    struct undo_unit *units;
+    size_t count;
+};
+
+void undo_done(struct undo *undo);
+size_t undo_count(const struct undo *undo, enum undo_fate fate);
+
+/* 'returns_to' is a release, or 0 for the state before the newest one that is in effect. Fails with -EINVAL
+ * if there is no such release. The caller releases *ret, also after a failure. */
+int undo_choose(const struct registry *registry, const struct release_list *list, unsigned returns_to,
+                struct undo *ret, struct err *err);
+
+/* Refuses a choice that cannot be carried out: -ESTALE. */
+int undo_check(const struct registry *registry, const struct release_list *list, const struct undo *undo,
+               struct err *err);
+
+/* What the rollback with this release has done, as far as the histories still tell. */
+void undo_recall(const struct registry *registry, const struct release_list *list,
+                 const struct registry_release *rollback, struct undo *ret);
+
+/* What becomes of one unit if only this release is undone. */
+struct undo_unit undo_unit_of(const struct registry *registry, const struct registry_release *release,
+                              const struct release_unit *entry);
