@@ -30,7 +30,7 @@ const char *addon_parse(struct requirements *r, const char *value)
         return NULL;
     if (words.count != 2 || !addon_is_name(words.items[0]) ||
         !text_number(words.items[1], strchr(words.items[1], '\0'), ADDON_VERSION_MAX, &r->addon.version))
-        return "expected the name and the version of an add-on, as in AddOn=publish 1";
+        return "expected the name and the version of an add-on, as in `AddOn=publish 1`";
     r->addon.name = xstrdup(words.items[0]);
     return NULL;
 }
@@ -65,8 +65,8 @@ const char *addon_parse_program(struct requirements *r, const char *value)
         return NULL;
     }
     if (strlen(value) > PROGRAM_LINE_MAX || !is_program_line(&words))
-        return "expected one program, and perhaps its packages, as in RequiresProgram=dig bind9-dnsutils "
-               "fedora:bind-utils";
+        return "expected one program, and perhaps its packages, as in `RequiresProgram=dig bind9-dnsutils "
+               "fedora:bind-utils`";
     if (r->addon.programs.count == PROGRAMS_MAX)
         return "a unit requires at most " TEXT_OF_VALUE(PROGRAMS_MAX) " programs";
     strlist_take(&r->addon.programs, strlist_join(&words, " "));

@@ -33,6 +33,7 @@ units_libunits_a_SOURCES = \
 	units/legacy.h \
 	units/name.c units/name.h \
 	units/option_warnings.h \
+	units/notation.c units/notation.h \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \
 	units/prefix/leaks.c units/prefix/leaks.h \

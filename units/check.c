@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "units/instances.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/options.h"
 #include "units/quadlet/check.h"
 #include "units/quadlet/release.h"
@@ -19,7 +20,7 @@
 static int check_services(const char *name, const struct unit_file *file, struct err *err)
 {
     _cleanup_(requirements_freep) struct requirements *own = requirements_new(file, name);
-    const int r = service_check_unit(&own->service, name, err);
+    const int r = service_check_unit(&own->service, name, file->notation, err);
 
     for (size_t i = 0; i < own->error_count && r == 0; i++)
         if (xfleet_row(own->errors[i].option)->syntax == XFLEET_INSTANCE_WORDS)
@@ -65,7 +66,8 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
     if (r == 0)
         r = release_check(requirements, err);
     if (r == 0 && requirements->state.is_replicated && strchr(name, '@') == NULL)
-        r = err_set(err, -EINVAL, "ReplicatedState=yes needs several instances: make the unit a template");
+        r = notation_refuse(file->notation, err,
+                            "`ReplicatedState=yes` needs several instances: make the unit a template");
     if (r == 0 && requirements->stop_ms > 0)
         r = requirements_check_leased_name(name, err);
     if (r == 0 && (requirements->service.announces || requirements->era >= REQUIREMENTS_NEEDED_JOBS))

@@ -32,6 +32,7 @@ struct unit_option {
 struct unit_file {
     struct unit_option *options; /* In file order. */
     size_t count, capacity;
+    const struct notation *notation; /* For the messages about it (notation.h). Static; NULL: its own. */
 };
 
 struct unit_file *unit_file_new(void);

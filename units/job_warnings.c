@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/schedule/schedule.h"
 #include "units/xfleet.h"
@@ -115,12 +116,15 @@ static void check_job(const struct unit_file *file, const struct requirements *r
 {
     UNIT_OPTION_FOREACH (option, file, XFLEET_SECTION, NULL) {
         if (r->job.run_once && str_has_prefix(option->name, "Update"))
-            unit_warnings_add(ret, option->line, xasprintf("%s= has no effect on a job", option->name),
+            unit_warnings_add(ret, option->line,
+                              notation_format(file->notation, "`%s=` has no effect on a job", option->name),
                               xstrdup("a new revision of a job applies at once"));
         if (!r->job.run_once && streq(option->name, "RemoveAfterSec"))
             unit_warnings_add(
-                ret, option->line, xstrdup("RemoveAfterSec= has no effect: it applies only to jobs"),
-                xstrdup("write RunOnce=yes, or ExpireSec= for a time limit from the first start"));
+                ret, option->line,
+                notation_text(file->notation, "`RemoveAfterSec=` has no effect: it applies only to jobs"),
+                notation_text(file->notation,
+                              "write `RunOnce=yes`, or `ExpireSec=` for a time limit from the first start"));
     }
 }
 

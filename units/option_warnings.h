@@ -4,8 +4,8 @@
 
 #include "units/requirements.h"
 
-/* What is wrong with an option of 'file'; NULL: nothing. The caller owns the text. *ret_suggestion is static.
- */
+/* What is wrong with an option of 'file'; NULL: nothing. The caller owns the text. *ret_suggestion is static,
+ * and may have the marks of notation.h. */
 typedef char *option_warning(const struct unit_file *file, const struct requirements *r,
                              const struct unit_option *option, const char **ret_suggestion);
 

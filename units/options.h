@@ -26,7 +26,8 @@ struct xfleet_row {
     const char *name;
     const char *old_name; /* A deprecated spelling, or NULL. */
     enum xfleet_syntax syntax;
-    /* Reads one value. Returns NULL, or a static text that says what is wrong with the value. */
+    /* Reads one value. Returns NULL, or a static text that says what is wrong with the value. It may have the
+     * marks of notation.h. */
     const char *(*parse)(struct requirements *r, const char *value);
     enum requirements_era era;
     bool is_list;       /* Each line adds values. Otherwise one line counts, and a drop-in replaces it. */

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/text.h"
 
@@ -52,7 +53,7 @@ const char *placement_parse_prefer(struct requirements *r, const char *value)
 {
     if (is_key(value, strcspn(value, "=")) && add_label(&r->placement.preferred, PLACEMENT_KEYS_MAX, value))
         return NULL;
-    return "expected KEY=VALUE, as in Prefer=disk=ssd" UP_TO(PLACEMENT_KEYS_MAX);
+    return "expected KEY=VALUE, as in `Prefer=disk=ssd`" UP_TO(PLACEMENT_KEYS_MAX);
 }
 
 const char *placement_parse_max_per(struct requirements *r, const char *value)
@@ -63,7 +64,7 @@ const char *placement_parse_max_per(struct requirements *r, const char *value)
 
     if (equals == NULL || !is_key(value, (size_t)(equals - value)) || p->limit_count >= PLACEMENT_KEYS_MAX ||
         !text_number(equals + 1, value + strlen(value), MAX_PER_MAX, &count) || count == 0)
-        return "expected KEY=N, as in MaxPer=zone=2" UP_TO(PLACEMENT_KEYS_MAX);
+        return "expected KEY=N, as in `MaxPer=zone=2`" UP_TO(PLACEMENT_KEYS_MAX);
     GROW(p->limits, p->limit_capacity, p->limit_count + 1);
     p->limits[p->limit_count++] =
         (struct max_per){.key = xstrndup(value, (size_t)(equals - value)), .count = count};
@@ -83,14 +84,14 @@ const char *placement_parse_spread_by(struct requirements *r, const char *value)
 {
     if (add_key(&r->placement.spread_by, value))
         return NULL;
-    return "expected a metadata key, as in SpreadBy=zone" UP_TO(PLACEMENT_KEYS_MAX);
+    return "expected a metadata key, as in `SpreadBy=zone`" UP_TO(PLACEMENT_KEYS_MAX);
 }
 
 const char *placement_parse_gather_by(struct requirements *r, const char *value)
 {
     if (add_key(&r->placement.gather_by, value))
         return NULL;
-    return "expected a metadata key, as in GatherBy=zone" UP_TO(PLACEMENT_KEYS_MAX);
+    return "expected a metadata key, as in `GatherBy=zone`" UP_TO(PLACEMENT_KEYS_MAX);
 }
 
 const char *placement_parse_scheduler(struct requirements *r, const char *value)
@@ -149,7 +150,8 @@ bool placement_keeps_apart(const struct placement_rules *p)
     return false;
 }
 
-int placement_check(const struct placement_rules *p, bool global, struct err *err)
+int placement_check(const struct placement_rules *p, bool global, const struct notation *notation,
+                    struct err *err)
 {
     const char *option = p->limit_count > 0       ? "MaxPer"
                          : p->spread_by.count > 0 ? "SpreadBy"
@@ -163,9 +165,10 @@ int placement_check(const struct placement_rules *p, bool global, struct err *er
                        option);
     for (size_t i = 0; i < p->gather_by.count; i++)
         if (strlist_has(&p->spread_by, p->gather_by.items[i]))
-            return err_set(err, -EINVAL,
-                           "GatherBy=%s cannot be used with SpreadBy=%s: all instances have the same value",
-                           p->gather_by.items[i], p->gather_by.items[i]);
+            return notation_refuse(
+                notation, err,
+                "`GatherBy=%s` cannot be used with `SpreadBy=%s`: all instances have the same value",
+                p->gather_by.items[i], p->gather_by.items[i]);
     return 0;
 }
 

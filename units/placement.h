@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "units/notation.h"
 #include "units/xfleet.h"
 
 #define LABELS_MAX         64   /* Labels= */
@@ -57,7 +58,8 @@ void placement_set_job(struct placement_rules *placement);
 void placement_done(struct placement_rules *placement);
 
 /* Refuses options that contradict each other, or Global=: -EINVAL. */
-int placement_check(const struct placement_rules *placement, bool global, struct err *err);
+int placement_check(const struct placement_rules *placement, bool global, const struct notation *notation,
+                    struct err *err);
 
 /* Whether the instances of a template are placed in relation to each other. */
 bool placement_relates(const struct placement_rules *placement);

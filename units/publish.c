@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/text.h"
 
@@ -127,7 +128,7 @@ const char *publish_parse(struct requirements *r, const char *value)
     }
     url.port_name = to_lower(xstrdup(words.count > 1 ? words.items[1] : ""));
     if (words.count > 2 || url.port_name[strspn(url.port_name, LABEL_CHARACTERS)] != '\0')
-        why = "expected one URL and at most one port name, as in Publish=https://example.com/api admin";
+        why = "expected one URL and at most one port name, as in `Publish=https://example.com/api admin`";
     else
         why = read_url(words.items[0], &url);
     return add_url(&r->publish, &url, why);
@@ -190,7 +191,8 @@ static const char *check_networks(const struct strlist *words)
 {
     for (size_t i = 0; i < words->count; i++)
         if (!is_network(words->items[i]))
-            return "expected IP addresses or networks, as in PublishAllow=/admin 192.0.2.0/24 2001:db8::1; a "
+            return "expected IP addresses or networks, as in `PublishAllow=/admin 192.0.2.0/24 2001:db8::1`; "
+                   "a "
                    "network has no bits behind its prefix";
     if (words->count > PUBLISHED_NETWORKS_MAX)
         return "a line has at most " TEXT_OF_VALUE(PUBLISHED_NETWORKS_MAX) " networks";
@@ -202,8 +204,8 @@ static const char *check_password_name(const struct strlist *words)
     const char *name = words->count == 1 ? words->items[0] : "";
 
     if (name[0] == '\0' || strlen(name) > LABEL_MAX || name[strspn(name, "_" LABEL_CHARACTERS)] != '\0')
-        return "expected one name of lower-case letters, digits and \"_-\", as in PublishPassword=/admin "
-               "staff; the "
+        return "expected one name of lower-case letters, digits and \"_-\", as in `PublishPassword=/admin "
+               "staff`; the "
                "credential " PUBLISH_PASSWORD_PREFIX "staff then has the lines USER:PASSWORD";
     return NULL;
 }
@@ -277,7 +279,7 @@ const char *publish_parse_redirect(struct requirements *r, const char *value)
     }
     if (words.count > 2 || strpbrk(value, "/*") != NULL)
         return "expected www or a DNS name, and perhaps a published name as its target, as in "
-               "PublishRedirect=old.example.com";
+               "`PublishRedirect=old.example.com`";
     for (size_t i = 0; i < words.count; i++) {
         const char *why = check_name(to_lower(words.items[i]));
 
@@ -311,7 +313,7 @@ static const char *add_redirect(struct publish_rules *rules, const char *line)
     const char *fault = NULL;
 
     if (to == NULL)
-        return "its target must be a name of the unit's Publish=, and no wildcard";
+        return "its target must be a name of the unit's `Publish=`, and no wildcard";
     url =
         (struct published_url){.is_https = to->is_https,
                                .name = !streq(word, "www")                ? xstrdup(word)
@@ -343,7 +345,7 @@ const char *publish_parse_proxy_rules(struct requirements *r, const char *value)
 
     if (value[strspn(value, "abcdefghijklmnopqrstuvwxyz- \t")] !=
         '\0') /* A later version may have more kinds. */
-        return "expected kinds of rules, as in ProxyRules=allow password redirect";
+        return "expected kinds of rules, as in `ProxyRules=allow password redirect`";
     xfleet_split_words(value, &words);
     if (words.count == 0)
         r->publish.served = 0;
@@ -377,16 +379,19 @@ static bool guards_a_url(const struct publish_rules *rules, const struct publish
     return false;
 }
 
-int publish_check_rules(const struct publish_rules *rules, struct err *err)
+int publish_check_rules(const struct publish_rules *rules, const struct notation *notation, struct err *err)
 {
-    if (rules->redirect_fault != NULL)
-        return err_set(err, -EINVAL, "PublishRedirect=: %s", rules->redirect_fault);
+    _cleanup_(freep) char *fault = notation_text(notation, rules->redirect_fault);
+
+    if (fault != NULL)
+        return notation_refuse(notation, err, "`PublishRedirect=`: %s", fault);
     for (size_t i = 0; i < rules->guard_count && rules->count > 0; i++)
         if (!guards_a_url(rules, &rules->guards[i]))
-            return err_set(err, -EINVAL,
-                           "%s=%s protects nothing, because no Publish= of the unit has that path: write the "
-                           "whole path, as in the URL",
-                           proxy_rule_option(rules->guards[i].kind), rules->guards[i].path);
+            return notation_refuse(
+                notation, err,
+                "`%s=%s` protects nothing, because no `Publish=` of the unit has that path: write the "
+                "whole path, as in the URL",
+                proxy_rule_option(rules->guards[i].kind), rules->guards[i].path);
     return 0;
 }
 
@@ -436,9 +441,10 @@ int publish_check(const struct requirements *r, struct err *err)
         _cleanup_(freep) char *text = published_url_text(url);
 
         if (published_url_port(url, &r->service) == 0)
-            return err_set(err, -EINVAL,
-                           "Publish=%s: the unit announces no TCP port%s%.32s; add Announce=NAME:PORT", text,
-                           url->port_name[0] != '\0' ? " named " : "", url->port_name);
+            return notation_refuse(
+                r->notation, err,
+                "`Publish=%s`: the unit announces no TCP port%s%.32s; add `Announce=NAME:PORT`", text,
+                url->port_name[0] != '\0' ? " named " : "", url->port_name);
     }
     return 0;
 }

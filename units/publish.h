@@ -6,6 +6,7 @@
  * "A-Za-z0-9/._~-". */
 #pragma once
 
+#include "units/notation.h"
 #include "units/service.h"
 
 #define PUBLISHED_URLS_MAX 64  /* Of a unit. */
@@ -68,7 +69,7 @@ const char *proxy_rule_option(enum proxy_rule rule); /* "PublishAllow" */
 unsigned publish_rules_used(const struct publish_rules *rules);
 
 /* Refuses a redirect without a target, and a rule for a path that the unit does not serve, with -EINVAL. */
-int publish_check_rules(const struct publish_rules *rules, struct err *err);
+int publish_check_rules(const struct publish_rules *rules, const struct notation *notation, struct err *err);
 
 /* "https://shop.example.com". The caller owns it. */
 char *published_url_text(const struct published_url *url);

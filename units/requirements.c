@@ -14,6 +14,7 @@
 #include "units/instances.h"
 #include "units/local_state/loose.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/options.h"
 #include "units/quadlet/rules.h"
 #include "units/text.h"
@@ -44,6 +45,15 @@ static void add_error(struct requirements *r, enum xfleet_option option, char *t
     r->errors[r->error_count++] = (struct requirements_error){option, text};
 }
 
+static char *describe_problem(const struct notation *notation, const char *option, const char *value,
+                              const char *marked)
+{
+    _cleanup_(freep) char *quoted = text_quote(value), *problem = notation_text(notation, marked);
+
+    /* Another notation has its own quotes. */
+    return notation_format(notation, "`%s=%s`: %s", option, notation != NULL ? value : quoted, problem);
+}
+
 static void parse_value(struct reader *rd, const char *value)
 {
     const struct xfleet_row *row = xfleet_row(rd->option);
@@ -51,11 +61,8 @@ static void parse_value(struct reader *rd, const char *value)
 
     if (row->restricts)
         strbuf_addf(&rd->restrictions, "%s=%zu:%s", row->name, strlen(value), value);
-    if (problem != NULL) {
-        _cleanup_(freep) char *quoted = text_quote(value);
-
-        add_error(rd->r, rd->option, xasprintf("%s=%s: %s", row->name, quoted, problem));
-    }
+    if (problem != NULL)
+        add_error(rd->r, rd->option, describe_problem(rd->r->notation, row->name, value, problem));
 }
 
 /* A template's labels are those of its instances, so specifiers of the instance stay in them. */
@@ -230,9 +237,11 @@ static void read_stop_timeout(struct requirements *r, const struct unit_file *fi
 
         r->stop_ms = REQUIREMENTS_STOP_MAX_MS;
         add_error(r, XFLEET_ON_DISCONNECT,
-                  xasprintf("OnDisconnect=stop needs a TimeoutStopSec of at most %d s, not %s: every failover"
-                            " waits that long",
-                            REQUIREMENTS_STOP_MAX_MS / 1000, quoted));
+                  notation_format(
+                      r->notation,
+                      "`OnDisconnect=stop` needs a TimeoutStopSec of at most %d s, not %s: every failover"
+                      " waits that long",
+                      REQUIREMENTS_STOP_MAX_MS / 1000, quoted));
     }
 }
 
@@ -244,7 +253,9 @@ static void imply_lease(struct requirements *r, const struct unit_file *file)
     if (streq(unit_file_last(file, XFLEET_SECTION, xfleet_row(XFLEET_ON_DISCONNECT)->name), "keep"))
         add_error(
             r, XFLEET_FAILOVER_MAX_LOSS,
-            xstrdup("FailoverMaxLossSec= cannot be used with OnDisconnect=keep: two copies would write"));
+            notation_text(
+                r->notation,
+                "`FailoverMaxLossSec=` cannot be used with `OnDisconnect=keep`: two copies would write"));
 }
 
 /* "db/logs" is part of the data "db". Not for instances: with "db/%i", each has its own. */
@@ -263,6 +274,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
 {
     struct reader rd = {.r = NEW0(struct requirements), .name = name};
 
+    rd.r->notation = file->notation;
     update_policy_init(&rd.r->update);
     rd.r->quadlet = quadlet_new(file, name);
     UNIT_OPTION_FOREACH (option, file, XFLEET_SECTION, NULL)
@@ -388,6 +400,13 @@ static int check_peers(const struct requirements *r, const struct strlist *patte
     return code;
 }
 
+static int refuse(const struct requirements *r, const char *marked, struct err *err)
+{
+    _cleanup_(freep) char *text = notation_text(r->notation, marked);
+
+    return err_set(err, -EINVAL, "%s", text);
+}
+
 int requirements_check(const struct requirements *r, struct err *err)
 {
     const bool peers = r->machine_of.count > 0, conflicts = r->conflicts.count > 0,
@@ -407,28 +426,30 @@ int requirements_check(const struct requirements *r, struct err *err)
         {r->global && r->has_replicas,
          "Global cannot be used with Replicas: a global unit is on every machine"},
         {r->global && r->stop_ms > 0,
-         "Global cannot be used with OnDisconnect=stop: a global unit has a copy on every machine"},
+         "Global cannot be used with `OnDisconnect=stop`: a global unit has a copy on every machine"},
         {r->global && r->update.start_first,
-         "Global cannot be used with UpdateOrder=start-first: no machine is left for a second instance"},
+         "Global cannot be used with `UpdateOrder=start-first`: no machine is left for a second instance"},
         {r->stop_ms > 0 && doubles_state,
-         "OnDisconnect=stop cannot be used with UpdateOrder=start-first: start-first runs two copies at "
-         "once; add SharedState=yes if they may run on one machine"},
+         "`OnDisconnect=stop` cannot be used with `UpdateOrder=start-first`: start-first runs two copies at "
+         "once; add `SharedState=yes` if they may run on one machine"},
         {r->job.run_once && r->update.start_first,
-         "RunOnce cannot be used with UpdateOrder=start-first: a job never has two copies"},
+         "RunOnce cannot be used with `UpdateOrder=start-first`: a job never has two copies"},
         {r->quadlet != NULL && r->credentials.is_mounted,
-         "MountCredentials= cannot be used with a container or pod: use Secret="},
+         "`MountCredentials=` cannot be used with a container or pod: use `Secret=`"},
         {r->global && r->state.sticky == STICKY_YES,
-         "Global cannot be used with Sticky=yes: the copies of a global unit never move"},
+         "Global cannot be used with `Sticky=yes`: the copies of a global unit never move"},
         {r->state.is_replicated && (r->global || r->mirror.interval_ms > 0),
-         "ReplicatedState=yes cannot be used with Global= or MirrorIntervalSec=: it is for instances that "
+         "`ReplicatedState=yes` cannot be used with `Global=` or `MirrorIntervalSec=`: it is for instances "
+         "that "
          "have a home each, and copy their data themselves"},
         {r->state.sticky == STICKY_YES && doubles_state,
-         "Sticky=yes cannot be used with UpdateOrder=start-first: two copies cannot share the unit's state; "
-         "use stop-first, or SharedState=yes if they can"},
+         "`Sticky=yes` cannot be used with `UpdateOrder=start-first`: two copies cannot share the unit's "
+         "state; "
+         "use stop-first, or `SharedState=yes` if they can"},
         {state_is_sticky_by_volume(r) && doubles_state,
-         "UpdateOrder=start-first cannot be used with a writable volume, because the new copy would start "
-         "without the data: use stop-first, SharedState=yes if two copies may use the volume at once, or "
-         "Sticky=no if the volume is a cache"},
+         "`UpdateOrder=start-first` cannot be used with a writable volume, because the new copy would start "
+         "without the data: use stop-first, `SharedState=yes` if two copies may use the volume at once, or "
+         "`Sticky=no` if the volume is a cache"},
     };
     int code;
 
@@ -447,14 +468,14 @@ int requirements_check(const struct requirements *r, struct err *err)
         return code;
     for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
         if (rules[i].refused)
-            return err_set(err, -EINVAL, "%s", rules[i].text);
+            return refuse(r, rules[i].text, err);
     if (r->error_count > 0)
         return err_set(err, -EINVAL, "%s", r->errors[0].text);
     if (r->health.unfit != NULL)
-        return err_set(err, -EINVAL, "%s", r->health.unfit);
-    code = publish_check_rules(&r->publish, err);
+        return refuse(r, r->health.unfit, err);
+    code = publish_check_rules(&r->publish, r->notation, err);
     if (code == 0)
-        code = placement_check(&r->placement, r->global, err);
+        code = placement_check(&r->placement, r->global, r->notation, err);
     return code < 0 ? code : job_check(&r->job, r->global, err);
 }
 

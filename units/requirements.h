@@ -117,6 +117,7 @@ struct requirements {
     char *restrictions;
     struct requirements_error *errors; /* The first invalid value of each option, in the order of the file. */
     size_t error_count, error_capacity;
+    const struct notation *notation; /* That of the file. */
     bool too_large;
     unsigned further_owners; /* requirements_ref() */
 };

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/text.h"
 
@@ -75,7 +76,8 @@ static const char *read_port(const char *text, struct announced_port *ret)
         return "expected /tcp or /udp after the port";
     if (!text_number(number, slash != NULL ? slash : number + strlen(number), PORT_MAX, &ret->port) ||
         ret->port == 0)
-        return "expected a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp";
+        return "expected a port up to 65535, as in `Announce=8080`, `Announce=http:8080` or "
+               "`Announce=dns:53/udp`";
     ret->udp = slash != NULL && streq(slash, "/udp");
     ret->name = lower(text, name_size);
     return NULL;
@@ -91,7 +93,7 @@ static const char *find_double(const struct service_rules *service, const struct
         if (other->port == port->port)
             return "the port is announced twice";
         if (streq(other->name, port->name))
-            return port->name[0] == '\0' ? "a second port needs a name, as in Announce=admin:8081"
+            return port->name[0] == '\0' ? "a second port needs a name, as in `Announce=admin:8081`"
                                          : "the name is announced twice";
     }
     return NULL;
@@ -109,7 +111,7 @@ const char *service_parse_announce(struct requirements *r, const char *value)
     }
     why = read_port(value, &port);
     if (why == NULL && port.service != NULL && !is_free(port.service))
-        why = "expected a service before the port's name, as in Announce=shop-cache:redis:6379";
+        why = "expected a service before the port's name, as in `Announce=shop-cache:redis:6379`";
     if (why == NULL)
         why = find_double(service, &port);
     if (why == NULL && service->port_count >= ANNOUNCED_PORTS_MAX)
@@ -132,7 +134,7 @@ const char *service_parse_optional(struct requirements *r, const char *value)
     if (service->optional_count >= ANNOUNCED_PORTS_MAX)
         return "a unit announces at most 32 ports";
     if (strchr(value, ':') != NULL || read_port(value, &port) != NULL)
-        return "expected ports of Announce= without their names, as in OptionalPorts=8443 53/udp";
+        return "expected ports of `Announce=` without their names, as in `OptionalPorts=8443 53/udp`";
     free(TAKE_PTR(port.name));
     GROW(service->optional, service->optional_capacity, service->optional_count + 1);
     service->optional[service->optional_count++] = port;
@@ -144,7 +146,7 @@ const char *service_parse_viewer_port(struct requirements *r, const char *value)
     r->service.viewer_port = 0;
     return value[0] == '\0' || parse_unsigned(value, 1, UINT16_MAX, &r->service.viewer_port) == 0
                ? NULL
-               : "expected the number of one TCP port of Announce=";
+               : "expected the number of one TCP port of `Announce=`";
 }
 
 const char *service_parse_alias(struct requirements *r, const char *value)
@@ -208,21 +210,23 @@ bool service_variables_differ(const struct service_rules *a, const struct servic
     return false;
 }
 
-static int check_dynamic(const struct service_rules *service, const char *unit, struct err *err)
+static int check_dynamic(const struct service_rules *service, const char *unit,
+                         const struct notation *notation, struct err *err)
 {
     if (!str_has_suffix(unit, ".service"))
         return err_set(err, -EINVAL, "DynamicPort=yes is only for services: %s cannot read $PORT", unit);
     if (!service->announces)
-        return err_set(err, -EINVAL,
-                       "DynamicPort=yes needs the port that clients use, as in Announce=http:8080");
+        return notation_refuse(
+            notation, err, "`DynamicPort=yes` needs the port that clients use, as in `Announce=http:8080`");
     for (size_t i = 0; i < service->port_count; i++)
         for (size_t j = 0; j < i; j++)
             if (service->ports[i].name[0] != '\0' && streq(service->ports[i].name, service->ports[j].name) &&
                 service->ports[i].port != service->ports[j].port)
-                return err_set(err, -EINVAL,
-                               "DynamicPort=yes: the ports %u and %u are both named %s, and would share a "
-                               "variable; rename one",
-                               service->ports[j].port, service->ports[i].port, service->ports[i].name);
+                return notation_refuse(
+                    notation, err,
+                    "`DynamicPort=yes`: the ports %u and %u are both named %s, and would share a "
+                    "variable; rename one",
+                    service->ports[j].port, service->ports[i].port, service->ports[i].name);
     return 0;
 }
 
@@ -249,7 +253,7 @@ bool service_need_is_job(const char *word)
     return str_has_suffix(word, ".service");
 }
 
-#define NEED_EXPECTED "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service"
+#define NEED_EXPECTED "expected a service, as in `Needs=redis`, or a job, as in `Needs=migrate.service`"
 
 static bool is_alias(const char *name)
 {
@@ -295,7 +299,7 @@ static const char *add_alias(struct service_rules *rules, const char *service, c
     _cleanup_(freep) char *pair = xasprintf("%s:%s", service, alias);
 
     if (!is_alias(alias))
-        return "expected a host name other than localhost after the colon, as in Needs=shop-db:db";
+        return "expected a host name other than localhost after the colon, as in `Needs=shop-db:db`";
     if (strlist_has(&rules->aliases, pair))
         return NULL;
     if (has_alias(rules, alias) || (strlist_has(&rules->known, alias) && !streq(alias, service)))
@@ -325,21 +329,34 @@ const char *service_parse_need(struct requirements *r, const char *value)
     return alias != NULL ? add_alias(rules, name, alias) : NULL;
 }
 
-char *service_missing_need_text(const char *need, const char *searched)
+char *service_spell_missing_need(const struct notation *notation, const char *need, const char *searched)
 {
     if (service_need_is_job(need))
-        return xasprintf("Needs=%s: no %s has this name; the unit waits until such a job has succeeded", need,
-                         searched);
-    return xasprintf("Needs=%s: no %s announces this service, so the unit waits for it; for a job, write "
-                     "Needs=%s.service",
-                     need, searched, need);
+        return notation_format(
+            notation, "`Needs=%s`: no %s has this name; the unit waits until such a job has succeeded", need,
+            searched);
+    return notation_format(notation,
+                           "`Needs=%s`: no %s announces this service, so the unit waits for it; for a job, "
+                           "write `Needs=%s.service`",
+                           need, searched, need);
+}
+
+char *service_spell_not_a_job(const struct notation *notation, const char *unit)
+{
+    return notation_format(
+        notation,
+        "`Needs=%s`: that unit is not a job (`RunOnce=yes`); to wait for a service, write `Needs=%.*s`", unit,
+        (int)strcspn(unit, "@."), unit);
+}
+
+char *service_missing_need_text(const char *need, const char *searched)
+{
+    return service_spell_missing_need(NULL, need, searched);
 }
 
 char *service_not_a_job_text(const char *unit)
 {
-    return xasprintf(
-        "Needs=%s: that unit is not a job (RunOnce=yes); to wait for a service, write Needs=%.*s", unit,
-        (int)strcspn(unit, "@."), unit);
+    return service_spell_not_a_job(NULL, unit);
 }
 
 /* ---- both ---- */
@@ -413,7 +430,8 @@ bool service_is_named_after(const char *service, const char *unit)
     return strncasecmp(unit, service, size) == 0 && (unit[size] == '@' || unit + size == strrchr(unit, '.'));
 }
 
-int service_check_unit(const struct service_rules *service, const char *unit, struct err *err)
+int service_check_unit(const struct service_rules *service, const char *unit, const struct notation *notation,
+                       struct err *err)
 {
     _cleanup_(freep) char *name = service_name_of(unit);
 
@@ -423,17 +441,17 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
                        "\"_\", and is not \"machine\"",
                        unit);
     if (strlist_has(&service->jobs, unit))
-        return err_set(err, -EINVAL, "Needs=%s: a unit cannot wait for itself", unit);
+        return notation_refuse(notation, err, "`Needs=%s`: a unit cannot wait for itself", unit);
     if (name != NULL && service->announces && strlist_has(&service->needs, name))
-        return err_set(err, -EINVAL, "Needs=%s: the unit announces this service itself", name);
+        return notation_refuse(notation, err, "`Needs=%s`: the unit announces this service itself", name);
     for (size_t i = 0; i < service->names.count; i++)
         if (strlist_has(&service->needs, service->names.items[i]))
-            return err_set(err, -EINVAL, "Needs=%s: the unit announces this service itself",
-                           service->names.items[i]);
+            return notation_refuse(notation, err, "`Needs=%s`: the unit announces this service itself",
+                                   service->names.items[i]);
     for (size_t i = 0; i < service->port_count; i++)
         if (strlist_has(&service->needs, service_of_port(&service->ports[i])))
-            return err_set(err, -EINVAL,
-                           "Needs=%s: the unit announces this service itself, by the name of port %u",
-                           service_of_port(&service->ports[i]), service->ports[i].port);
-    return service->dynamic ? check_dynamic(service, unit, err) : 0;
+            return notation_refuse(
+                notation, err, "`Needs=%s`: the unit announces this service itself, by the name of port %u",
+                service_of_port(&service->ports[i]), service->ports[i].port);
+    return service->dynamic ? check_dynamic(service, unit, notation, err) : 0;
 }

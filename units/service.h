@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "units/notation.h"
 #include "units/xfleet.h"
 
 #define ANNOUNCED_PORTS_MAX 32 /* Announce= */
@@ -97,6 +98,10 @@ char *service_missing_need_text(const char *need, const char *searched);
 /* The error for a Needs= with the name of a unit that is no job. The caller owns it. */
 char *service_not_a_job_text(const char *unit);
 
+/* The same two texts in a notation. */
+char *service_spell_missing_need(const struct notation *notation, const char *need, const char *searched);
+char *service_spell_not_a_job(const struct notation *notation, const char *unit);
+
 void service_done(struct service_rules *service);
 
 /* The unit's own name as a service, in lower case. NULL: it has none, because a DNS name could not have it.
@@ -107,7 +112,8 @@ char *service_name_of(const char *unit);
 bool service_is_named_after(const char *service, const char *unit);
 
 /* service_name_of(), but -EINVAL with a text if there is none. 'service': read for this unit. */
-int service_check_unit(const struct service_rules *service, const char *unit, struct err *err);
+int service_check_unit(const struct service_rules *service, const char *unit, const struct notation *notation,
+                       struct err *err);
 
 /* Adds the names of all services that the unit announces, each once, and its own name first. */
 void service_add_names(const struct service_rules *service, const char *unit, struct strlist *names);

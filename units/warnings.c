@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "units/exec_line.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/option_warnings.h"
 #include "units/options.h"
 #include "units/port_set.h"
@@ -223,31 +224,29 @@ static bool correct_all(const struct finder *f, enum xfleet_option kind, const c
     return good && corrected->count > 0;
 }
 
-/* Returns "write A=b and A=c on two lines". */
-static char *write_lines(const char *option, const struct strlist *values)
+static char *write_lines(const struct finder *f, const char *option, const struct strlist *values)
 {
-    struct strbuf b = {0};
+    _cleanup_(freep) char *lines = notation_lines(f->file->notation, option, values);
 
-    strbuf_add(&b, "write ");
-    for (size_t i = 0; i < values->count; i++)
-        strbuf_addf(&b, "%s%s=%s",
-                    i == 0                   ? ""
-                    : i + 1 == values->count ? " and "
-                                             : ", ",
-                    option, values->items[i]);
-    if (values->count == 2)
-        strbuf_add(&b, " on two lines");
-    else if (values->count > 2)
-        strbuf_add(&b, ", each on a line of its own");
-    return strbuf_take(&b);
+    return xasprintf("write %s", lines);
+}
+
+/* One line of MachineMetadata= for each host allows any of them. */
+static char *write_hosts(const struct finder *f, const struct strlist *hosts)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    for (size_t i = 0; i < hosts->count; i++)
+        strlist_take(&values, xasprintf("hostname=%s", hosts->items[i]));
+    return write_lines(f, "MachineMetadata", &values);
 }
 
 /* Unlike the other options, Conflicts=, Labels= and Prefer= accept several words on a line. */
-static char *write_words(const char *option, const struct strlist *values)
+static char *write_words(const struct finder *f, const char *option, const struct strlist *values)
 {
     _cleanup_(freep) char *words = strlist_join(values, " ");
 
-    return xasprintf("write %s=%s", option, words);
+    return notation_format(f->file->notation, "write `%s=%s`", option, words);
 }
 
 /* Describes the values of the option, for a value that cannot be corrected. */
@@ -276,24 +275,24 @@ static char *suggest(const struct finder *f, enum xfleet_option kind, const char
         text = xstrdup(usage(kind));
     else if ((kind == XFLEET_CONFLICTS || kind == XFLEET_LABELS || kind == XFLEET_PREFER) &&
              corrected.count > 1)
-        text = write_words(option, &corrected);
+        text = write_words(f, option, &corrected);
     else if (corrected.count == 1 && kind != XFLEET_METADATA)
         text = xasprintf("did you mean %s?", corrected.items[0]);
     else if (xfleet_row(kind)->names_machine)
-        text = write_lines("MachineMetadata=hostname", &corrected);
+        text = write_hosts(f, &corrected);
     else
-        text = write_lines(option, &corrected);
+        text = write_lines(f, option, &corrected);
     strlist_done(&corrected);
     return text;
 }
 
 /* --- One option --- */
 
-static char *quote_option(const struct unit_option *option)
+static char *quote_option(const struct finder *f, const struct unit_option *option)
 {
-    _cleanup_(freep) char *text = xasprintf("%s=%s", option->name, option->value);
+    _cleanup_(freep) char *text = notation_format(f->file->notation, "`%s=%s`", option->name, option->value);
 
-    return text_quote(text);
+    return f->file->notation != NULL ? TAKE_PTR(text) : text_quote(text); /* A notation has its own quotes. */
 }
 
 /* Returns the first specifier that is not replaced in this section, or NULL. */
@@ -311,7 +310,7 @@ static bool check_notation(struct finder *f, enum xfleet_option kind, const stru
     _cleanup_(freep) char *value =
         xfleet_row(kind)->syntax == XFLEET_WORDS ? xfleet_join_lines(option->value) : xstrdup(option->value);
     const char *comment = strstr(value, " #"), *specifier = unknown_specifier(value);
-    _cleanup_(freep) char *quoted = quote_option(option);
+    _cleanup_(freep) char *quoted = quote_option(f, option);
 
     if (comment == NULL)
         comment = strstr(value, "\t#");
@@ -321,7 +320,9 @@ static bool check_notation(struct finder *f, enum xfleet_option kind, const stru
         return true;
     }
     if (specifier != NULL) {
-        warn(f, option, xasprintf("%s: %.2s is not replaced in [" XFLEET_SECTION "]", quoted, specifier),
+        warn(f, option,
+             notation_format(f->file->notation, "%s: %.2s is not replaced" FOR_UNIT_FILES(" in [X-Fleet]"),
+                             quoted, specifier),
              xstrdup("only %n, %N, %p and %i are"));
         return true;
     }
@@ -340,7 +341,7 @@ static bool means_yes_or_no(const char *text)
 
 static void check_boolean(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
 {
-    _cleanup_(freep) char *quoted = quote_option(option);
+    _cleanup_(freep) char *quoted = quote_option(f, option);
     struct strlist values = {0};
     bool clear;
 
@@ -351,10 +352,10 @@ static void check_boolean(struct finder *f, enum xfleet_option kind, const struc
         return;
     if (kind == XFLEET_GLOBAL)
         warn(f, option, xasprintf("%s means no: the unit runs on one machine", quoted),
-             xstrdup("write Global=yes for all machines, or Global=no"));
+             notation_text(f->file->notation, "write `Global=yes` for all machines, or `Global=no`"));
     else
         warn(f, option, xasprintf("%s means no: a host's own unit of this name is not replaced", quoted),
-             xasprintf("write %s=yes or %s=no", option->name, option->name));
+             notation_format(f->file->notation, "write `%s=yes` or `%s=no`", option->name, option->name));
 }
 
 /* Returns what is wrong with the first value of the line that has no effect, or NULL. */
@@ -380,15 +381,15 @@ static const char *find_first_fault(const struct finder *f, enum xfleet_option k
 static bool check_first(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
 {
     const char *first = unit_file_get(f->file, XFLEET_SECTION, option->name);
-    _cleanup_(freep) char *quoted = NULL;
+    _cleanup_(freep) char *quoted = NULL, *remedy = NULL;
+    char *hosts[] = {(char *)first, option->value};
 
     if (!xfleet_row(kind)->names_machine || first == option->value || streq(first, option->value))
         return false;
-    quoted = quote_option(option);
+    quoted = quote_option(f, option);
+    remedy = write_hosts(f, &(struct strlist){.items = hosts, .count = ARRAY_SIZE(hosts)});
     warn(f, option, xasprintf("%s is ignored: only the first one counts", quoted),
-         xasprintf("for any of them, write MachineMetadata=hostname=%s and MachineMetadata=hostname=%s on two"
-                   " lines",
-                   first, option->value));
+         xasprintf("for any of them, %s", remedy));
     return true;
 }
 
@@ -443,11 +444,14 @@ static void check_dynamic_ports(struct finder *f, const struct unit_option *opti
         const char *protocol = port->udp ? "/udp" : "";
 
         if (port->name[0] == '\0' && port->port != rules->ports[0].port)
-            warn(f, option,
-                 xasprintf(
-                     "with DynamicPort=yes, port %u%s is unreachable, because $PORT stands only for port %u",
-                     port->port, protocol, rules->ports[0].port),
-                 xasprintf("give it a name, as in Announce=NAME:%u%s", port->port, protocol));
+            warn(
+                f, option,
+                notation_format(
+                    f->file->notation,
+                    "with `DynamicPort=yes`, port %u%s is unreachable, because $PORT stands only for port %u",
+                    port->port, protocol, rules->ports[0].port),
+                notation_format(f->file->notation, "give it a name, as in `Announce=NAME:%u%s`", port->port,
+                                protocol));
     }
 }
 
@@ -462,9 +466,10 @@ static void check_optional_ports(struct finder *f, const struct unit_option *opt
 
         if (port_set_of_number(first_replica_service(f), port->port, port->udp) == 0)
             warn(f, option,
-                 xasprintf("OptionalPorts=%u%s has no effect: the unit does not announce that port",
-                           port->port, port->udp ? "/udp" : ""),
-                 xstrdup("write the number and protocol as in Announce="));
+                 notation_format(f->file->notation,
+                                 "`OptionalPorts=%u%s` has no effect: the unit does not announce that port",
+                                 port->port, port->udp ? "/udp" : ""),
+                 notation_text(f->file->notation, "write the number and protocol as in `Announce=`"));
     }
 }
 
@@ -475,12 +480,15 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
 
     if (xfleet_row(kind)->for_instances && f->name != NULL && !unit_name_is_instance(f->example))
         warn(f, option,
-             xasprintf("%s= has no effect: it applies to the instances of a template", option->name),
+             notation_format(f->file->notation,
+                             "`%s=` has no effect: it applies to the instances of a template", option->name),
              xstrdup("write it in the file of a template, NAME@"));
     if ((kind == XFLEET_PUBLISH_ALLOW || kind == XFLEET_PUBLISH_PASSWORD ||
          kind == XFLEET_PUBLISH_REDIRECT) &&
         option->value[0] != '\0' && unit_file_get(f->file, XFLEET_SECTION, "Publish") == NULL)
-        warn(f, option, xasprintf("%s= has no effect: the unit has no Publish=", option->name),
+        warn(f, option,
+             notation_format(f->file->notation, "`%s=` has no effect: the unit has no `Publish=`",
+                             option->name),
              xstrdup("write it in the unit that has the URL"));
     /* The probe of a URL ends at its password, and finds this fault everywhere else. */
     if (kind == XFLEET_PUBLISH && unit_file_get(f->file, XFLEET_SECTION, "PublishPassword") != NULL)
@@ -489,8 +497,10 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
         check_optional_ports(f, option);
     if (kind == XFLEET_VIEWER_PORT && first_replica_service(f)->viewer_port != 0 &&
         port_set_of_number(first_replica_service(f), first_replica_service(f)->viewer_port, false) == 0)
-        warn(f, option, xstrdup("ViewerPort= has no effect: the unit does not announce that TCP port"),
-             xstrdup("write the number as in Announce="));
+        warn(f, option,
+             notation_text(f->file->notation,
+                           "`ViewerPort=` has no effect: the unit does not announce that TCP port"),
+             notation_text(f->file->notation, "write the number as in `Announce=`"));
     if (kind == XFLEET_DYNAMIC_PORT)
         check_dynamic_ports(f, option);
     if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))
@@ -508,7 +518,7 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
     fault = find_first_fault(f, kind, option->value);
     if (fault == NULL)
         return;
-    quoted = quote_option(option);
+    quoted = quote_option(f, option);
     warn(f, option, xasprintf("%s %s", quoted, fault), suggest(f, kind, option->name, option->value));
 }
 
@@ -609,7 +619,7 @@ static void check_elsewhere(struct finder *f, size_t index)
         warn(f, option, xasprintf("%s= in [%s] is ignored", option->name, option->section),
              xstrdup("it belongs in a section [" XFLEET_SECTION "]"));
     } else if (reservation_is_limit(option->name) && !reservation_limit_is_valid(option->value)) {
-        _cleanup_(freep) char *quoted = quote_option(option);
+        _cleanup_(freep) char *quoted = quote_option(f, option);
 
         warn(f, option, xasprintf("%s: systemd ignores it, so the unit has no limit", quoted),
              xstrdup("write a size such as 300M or 1.5G, without \"B\" and without a comment after it"));
@@ -623,7 +633,9 @@ static void check_prepare(struct finder *f, const struct unit_option *option)
     if (f->requirements->quadlet != NULL && streq(option->section, XFLEET_SECTION) &&
         streq(option->name, "ExecPrepare") && option->value[0] != '\0' &&
         !exec_line_is_privileged(option->value))
-        warn(f, option, xstrdup("ExecPrepare= runs as root on the host, outside of the container"),
+        warn(f, option,
+             notation_text(f->file->notation,
+                           "`ExecPrepare=` runs as root on the host, outside of the container"),
              xstrdup("if that is meant, put + before the command"));
 }
 
@@ -634,7 +646,7 @@ static void check_with(struct finder *f, const struct unit_option *option, optio
     char *what = find(f->file, f->requirements, option, &suggestion);
 
     if (what != NULL)
-        warn(f, option, what, xstrdup(suggestion));
+        warn(f, option, what, notation_text(f->file->notation, suggestion));
 }
 
 /* These names were free in earlier versions, so they cannot be refused as those of unit_name_is_own() are. */

@@ -155,7 +155,7 @@ static void read_site(struct draft *d, const struct name_map *labels, const stru
     if (name_set_count(&logins) > 1)
         route_refuse(
             d, first->at,
-            "its site has several logins: write a PublishPassword= for each path, with its own users");
+            "its site has several logins: write a `PublishPassword=` for each path, with its own users");
     if (!streq(site.matcher ?: "", site.denied ?: ""))
         route_refuse(d, first->at, "a matcher of Caddy has no equivalent, and may protect the site");
     if (!site.is_served && site.route.redirect == NULL)
@@ -202,7 +202,7 @@ static void check_neighbours(struct draft *d, const struct name_map *own, const 
             if (is_on_site(d, site))
                 route_refuse(d, site->at,
                              "%s has rules for the same site, which may protect both: give both services "
-                             "these labels, and convert again",
+                             "these labels" AND_CONVERT_AGAIN,
                              other->node->key);
         }
         name_map_done(&labels, NULL);

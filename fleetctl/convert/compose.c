@@ -96,10 +96,9 @@ static void read_project(struct project *p, const char *file_name, struct draft 
             add_service(p, service);
             continue;
         }
-        draft_note(
-            top, NOTE_REMARK, service->at,
-            "%s is left out, because none of its profiles is active: set COMPOSE_PROFILES to convert it",
-            service->key);
+        draft_note(top, NOTE_REMARK, service->at,
+                   "%s is left out, because none of its profiles is active: set COMPOSE_PROFILES to %s it",
+                   service->key, p->is_direct ? "apply" : "convert");
     }
     if (name_map_count(&p->services) == 0)
         project_fail(p, (struct position){.file = file_name},
@@ -148,6 +147,7 @@ static void write_service(struct draft *d)
     struct err err = {0};
 
     if (unit_file_parse(text->text, text->size, &file, &err) == 0) {
+        file->notation = p->notation;
         unit_file_add(file, QUADLET_SECTION, QUADLET_FILE_OPTION, name);
         if (unit_check(project_keep(p, quadlet_service_name(name, NULL)), file, &err) == 0)
             return;

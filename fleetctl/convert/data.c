@@ -104,7 +104,7 @@ void data_add_line(struct draft *d, const struct mount *m, const char *source)
     if (!is_harmless(m->options, HARMLESS_OPTIONS))
         draft_note(d, NOTE_WARNING, m->at, "the mount option %s " OPENS_MACHINE, m->options + 1);
     if (strchr(source, ':') != NULL || strchr(m->target, ':') != NULL)
-        draft_note(d, NOTE_BLOCKER, m->at, "Volume= cannot have a path with a colon: use Mount=");
+        draft_note(d, NOTE_BLOCKER, m->at, "`Volume=` cannot have a path with a colon: use `Mount=`");
     else
         draft_add_text(d, m->at, "Volume", project_text(d->project, "%s:%s%s", source, m->target, options));
 }
@@ -464,7 +464,7 @@ void data_add_directory(struct draft *d, const struct mount *m)
     if (is_beside && !is_trusted)
         draft_note(d, NOTE_WARNING, m->at,
                    "%s becomes a volume of this project alone: if another project shares it, write its "
-                   "absolute path in both, and convert again",
+                   "absolute path in both" AND_CONVERT_AGAIN,
                    m->source + strlen("./"));
     if (r == -ENOENT) {
         data_import(volume, m->source, NULL);
@@ -507,7 +507,7 @@ static void import_path(struct draft *d, const struct mount *m, const char *path
     data_check_sharers(d, &data, path);
     d->has_data_path = true;
     if (r == -ENOENT && matches_any(basename(path), CONFIGURATION_FILES))
-        draft_note(d, NOTE_BLOCKER, m->at, "%s does not exist: put a file there, and convert again",
+        draft_note(d, NOTE_BLOCKER, m->at, "%s does not exist: put a file there" AND_CONVERT_AGAIN,
                    m->source);
     data = (struct mount){m->at, path, is_file ? NULL : m->target, m->is_read_only, ""};
     data_import(use_data(d, &data), path, r == -ENOENT ? "" : path);
@@ -596,7 +596,7 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
                   project_text(d->project, "+/bin/ls -d %s", draft_quote(d, m->source)));
     if (draft_fleet_key(d, "MachineID") == NULL)
         draft_note(d, NOTE_WARNING, m->at,
-                   "%s is not copied, and must exist on the unit's machine: add MachineID= for the machine "
+                   "%s is not copied, and must exist on the unit's machine: add `MachineID=` for the machine "
                    "that has it, or use a named volume",
                    m->source);
     if (!matches_any(m->source, "/etc /usr") || !m->is_read_only)

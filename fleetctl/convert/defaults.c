@@ -44,9 +44,10 @@ void defaults_add(struct draft *d)
         draft_add_word(d, at, "Sysctl", "net.ipv4.ping_group_range=0 2147483647");
     /* Some versions of Podman and its runtimes turn "no limit" into a limit of one process. */
     if (!has_line(d, "pidslimit=*"))
-        draft_note(d, has_line(d, "ulimit=nproc=*") ? NOTE_WARNING : NOTE_COMMENT, at,
-                   "unlike Docker, Podman limits %s to 2048 processes and threads: for more, add PidsLimit=",
-                   d->node->key);
+        draft_note(
+            d, has_line(d, "ulimit=nproc=*") ? NOTE_WARNING : NOTE_COMMENT, at,
+            "unlike Docker, Podman limits %s to 2048 processes and threads: for more, add `PidsLimit=`",
+            d->node->key);
     draft_add(d, at, IN_FLEET, "FleetVariables", "no");
 }
 
@@ -113,11 +114,11 @@ void defaults_add_tmpfs(struct draft *d, struct position at, const char *text)
             options = project_text(p, "%s%s%s", options, option, option[0] != '\0' ? "," : "");
         else if (!matches_any(option, "uid=0 gid=0 relatime") &&
                  !(streq(option, project_text(p, "gid=%s", group ?: user)) && strstr(text, "uid=") != NULL))
-            draft_note(d, NOTE_BLOCKER, at, "the option %s of the tmpfs %s has no equivalent: %s", option,
+            draft_note(d, NOTE_BLOCKER, at,
+                       "the option %s of the tmpfs %s has no equivalent: %s" AND_CONVERT_AGAIN, option,
                        target,
-                       matches_any(option, "?id=*")
-                           ? "set user to its uid and gid, or write mode=1777, and convert again"
-                           : "remove it, and convert again");
+                       matches_any(option, "?id=*") ? "set user to its uid and gid, or write mode=1777"
+                                                    : "remove it");
     name_set_add(&d->targets, target);
     if (target[0] != '\0')
         draft_add_text(d, at, "Tmpfs",

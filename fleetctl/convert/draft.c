@@ -67,7 +67,7 @@ void draft_note(struct draft *d, enum note_kind kind, struct position at, const 
     va_list ap;
 
     va_start(ap, format);
-    text = passwords_mask(p, project_keep(p, xvasprintf(format, ap)));
+    text = passwords_mask(p, project_keep(p, notation_vformat(p->notation, format, ap)));
     va_end(ap);
     if (p->is_direct && d->node != NULL && name_map_get(&p->services, d->node->key) == d)
         text = project_text(p, "service %s: %s", d->node->key, text);
@@ -86,7 +86,7 @@ static bool reveals_password(struct draft *d, struct position at, const char *op
     if (!passwords_are_in(d->project, text, strlen(text)))
         return false;
     draft_note(d, NOTE_BLOCKER, at,
-               "%s= is left out, because it would show a password; pass that in a variable or a secret",
+               "`%s=` is left out, because it would show a password; pass that in a variable or a secret",
                option);
     return true;
 }

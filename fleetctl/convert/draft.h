@@ -89,7 +89,7 @@ struct position draft_locate(const struct draft *d, const char *text);
 /* Adds a line to the text of the service's checksum. */
 void draft_add_input(struct draft *d, const char *path, const char *value);
 
-/* Adds a comment, and tells the user. */
+/* Adds a comment, and tells the user. The format may have the marks of units/notation.h. */
 void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 

@@ -107,7 +107,7 @@ static void add_security_option(struct draft *d, struct node *item)
         draft_add_text(d, item->at, "NoNewPrivileges", "true");
     else if (str_has_prefix(text, "seccomp=") && !streq(text, "seccomp=unconfined"))
         draft_note(d, NOTE_BLOCKER, item->at,
-                   "security_opt names a profile: copy it beside the unit, and add SeccompProfile=");
+                   "security_opt names a profile: copy it beside the unit, and add `SeccompProfile=`");
     else
         draft_add_word(d, item->at, "PodmanArgs", project_text(d->project, "--security-opt=%s", text));
 }
@@ -131,8 +131,8 @@ static void add_runtime(struct draft *d, struct node *item)
 {
     if (!matches_any(node_text(d->project, item), "runc crun io.containerd.runc.v2"))
         draft_note(d, NOTE_BLOCKER, item->at,
-                   "runtime has no equivalent: use AddDevice= or GlobalArgs=--runtime=, and choose the "
-                   "machines with MachineMetadata=");
+                   "runtime has no equivalent: use `AddDevice=` or GlobalArgs=--runtime=, and choose the "
+                   "machines with `MachineMetadata=`");
 }
 
 static void add_namespace(struct draft *d, struct node *item)
@@ -189,7 +189,7 @@ static bool add_restart(struct draft *d, bool has_check)
     if (attempts != NULL)
         draft_note(d, NOTE_WARNING, at,
                    "restart: the number of attempts has no equivalent: use StartLimitBurst= and "
-                   "StartLimitIntervalSec=");
+                   "`StartLimitIntervalSec=`");
     if (policy < on_failure)
         return false;
     draft_add(d, at, IN_SERVICE, "Restart", policy == on_failure || d->is_job ? "on-failure" : "always");
@@ -319,29 +319,30 @@ static const struct {
     {"pull_policy pull_refresh_after", NOTE_COMMENT, "update images with fleetctl apply --pull"},
     {"networks.*.ipv?_address", NOTE_COMMENT, "connect to the service by its name"},
     {"networks networks.*", NOTE_COMMENT, NULL}, /* links_read() notes the differences. */
-    {"external_links", NOTE_BLOCKER, "announce the other service, and add Needs=SERVICE:ALIAS"},
+    {"external_links", NOTE_BLOCKER, "announce the other service, and add `Needs=SERVICE:ALIAS`"},
     {"ports.mode deploy.endpoint_mode", NOTE_WARNING,
-     "a port is published on the unit's machine; for all machines, run a proxy with Global=yes"},
+     "a port is published on the unit's machine; for all machines, run a proxy with `Global=yes`"},
     {"depends_on.*.restart", NOTE_COMMENT, "run fleetctl restart after an update of that service"},
     {"healthcheck.start_interval", NOTE_COMMENT, "use HealthStartupCmd= and HealthStartupInterval="},
-    {"deploy.placement", NOTE_WARNING, "use MachineMetadata=, MaxPer= or SpreadBy="},
+    {"deploy.placement", NOTE_WARNING, "use `MachineMetadata=`, `MaxPer=` or `SpreadBy=`"},
     {"deploy.update_config deploy.rollback_config", NOTE_WARNING,
-     "use UpdateParallel=, UpdateOrder= and UpdateOnFailure="},
-    {"deploy.restart_policy.*", NOTE_WARNING, "use StartLimitBurst= and StartLimitIntervalSec="},
-    {"label_file", NOTE_BLOCKER, "move its labels, which may have routes, into labels, and convert again"},
+     "use `UpdateParallel=`, `UpdateOrder=` and `UpdateOnFailure=`"},
+    {"deploy.restart_policy.*", NOTE_WARNING, "use StartLimitBurst= and `StartLimitIntervalSec=`"},
+    {"label_file", NOTE_BLOCKER, "move its labels, which may have routes, into labels" AND_CONVERT_AGAIN},
     {"*.labels", NOTE_COMMENT, "use Label="},
     {"gpus deploy.resources.reservations.*", NOTE_BLOCKER,
-     "use AddDevice=, and choose the machines with MachineMetadata="},
-    {"volumes_from", NOTE_BLOCKER, "name the volumes in both services, and convert again"},
-    {"volumes.volume.subpath driver_opts.*", NOTE_BLOCKER, "use Mount= or PodmanArgs="},
+     "use `AddDevice=`, and choose the machines with `MachineMetadata=`"},
+    {"volumes_from", NOTE_BLOCKER, "name the volumes in both services" AND_CONVERT_AGAIN},
+    {"volumes.volume.subpath driver_opts.*", NOTE_BLOCKER, "use Mount= or `PodmanArgs=`"},
     {"configs.uid configs.gid configs.mode", NOTE_WARNING,
      "all users can read the file; for other rights, make it a secret"},
-    {"post_start pre_stop", NOTE_BLOCKER, "run podman exec in ExecStartPost= or ExecStop="},
+    {"post_start pre_stop", NOTE_BLOCKER, "run podman exec in ExecStartPost= or `ExecStop=`"},
     {"develop", NOTE_COMMENT, "run fleetctl apply after a change"},
-    {"domainname", NOTE_WARNING, "write the whole name in HostName="},
+    {"domainname", NOTE_WARNING, "write the whole name in `HostName=`"},
     {"blkio_config cgroup_parent cpu_* mem_swappiness memswap_limit oom_kill_disable storage_opt",
      NOTE_WARNING, "use the options of systemd.resource-control(5) in [Service]"},
-    {"*", NOTE_BLOCKER, "check its spelling and indentation, or see podman-systemd.unit(5)"},
+    {"*", NOTE_BLOCKER,
+     "check its spelling and indentation" FOR_UNIT_FILES(", or see podman-systemd.unit(5)")},
 };
 
 static void convert_item(struct draft *d, const struct key *key, const struct node *parent,
@@ -436,12 +437,12 @@ void keys_convert_volume(struct draft *d)
         if (!streq(name, default_name) && p->preview == NULL)
             draft_note(d, is_own ? NOTE_COMMENT : NOTE_WARNING, d->node->at,
                        "the volume name %s gives the container the data of any application with such a "
-                       "volume: keep VolumeName= only if that is meant",
+                       "volume: keep `VolumeName=` only if that is meant",
                        name);
     }
     if (driver != NULL && !streq(node_text(p, driver), "local"))
         draft_note(d, NOTE_BLOCKER, driver->at,
-                   "driver names a plugin of Docker: install one for Podman, and add Driver=");
+                   "driver names a plugin of Docker: install one for Podman, and add `Driver=`");
     convert_keys(d, volume_keys, ARRAY_SIZE(volume_keys));
 }
 
@@ -477,6 +478,6 @@ void keys_note_unused(struct draft *d, const struct node *node, const char *path
             row++;
         if (leftovers[row].remedy != NULL)
             draft_note(d, leftovers[row].kind, child->at, "%s has no equivalent: %s", name,
-                       suggest_key(d->project, name) ?: leftovers[row].remedy);
+                       suggest_key(d->project, name) ?: project_spell(d->project, leftovers[row].remedy));
     }
 }

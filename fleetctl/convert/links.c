@@ -168,8 +168,8 @@ void links_add_published(struct draft *d, struct node *item)
     if (address[0] != '\0' && draft_fleet_key(d, "MachineID") == NULL &&
         !matches_any(address, "0.0.0.0 127.* :: ::1 ?::? ?::1?"))
         draft_note(d, can_stay(d) ? NOTE_WARNING : NOTE_BLOCKER, item->at,
-                   "ports: only a machine with the address %s can run %s: %s MachineID=, or remove the "
-                   "address from PublishPort=",
+                   "ports: only a machine with the address %s can run %s: %s `MachineID=`, or remove the "
+                   "address from `PublishPort=`",
                    address, d->node->key, can_stay(d) ? "keep" : "add");
     else if (p->needs_proxies && matches_any(host, "80 443") && !str_has_suffix(target, "/udp"))
         draft_note(d, NOTE_WARNING, item->at,
@@ -323,7 +323,7 @@ static void read_dependency(struct draft *d, struct node *item, bool is_entry)
              !docker_copy_health_check(other))
         draft_note(d, NOTE_WARNING, item->at,
                    "service_healthy waits only for the start of %s, which has no healthcheck: copy that of "
-                   "its image into the file, or convert where Docker has its container",
+                   "its image into the file" FOR_UNIT_FILES(", or convert where Docker has its container"),
                    name);
 }
 
@@ -569,7 +569,7 @@ static bool fit_name(struct draft *d, bool is_routed)
     else
         draft_note(d, NOTE_WARNING, d->node->at,
                    "%s is not announced, because its unit's name is too long for DNS: if services on other "
-                   "machines must reach it, %s, and convert again",
+                   "machines must reach it, %s" AND_CONVERT_AGAIN,
                    d->node->key, has_peers ? "add expose" : "shorten its name");
     return false;
 }
@@ -588,7 +588,7 @@ static void announce(struct draft *d)
     NAME_SET_FOREACH (port, &d->ports)
         if (++count > ANNOUNCED_PORTS_MAX)
             draft_note(d, NOTE_WARNING, d->node->at,
-                       "other services reach only the first %d ports of %s: check Announce=",
+                       "other services reach only the first %d ports of %s: check `Announce=`",
                        ANNOUNCED_PORTS_MAX, d->node->key);
         else
             draft_add(d, d->node->at, IN_FLEET, "Announce",
@@ -661,7 +661,7 @@ static void connect_locally(struct draft *d, struct draft *other, bool waits)
 
     draft_colocate(other, d);
     if (other->has_replicas || (d->is_global && !other->is_global)) {
-        draft_note(d, NOTE_BLOCKER, at, "%s uses %s, whose port is unknown: add expose, and convert again",
+        draft_note(d, NOTE_BLOCKER, at, "%s uses %s, whose port is unknown: add expose" AND_CONVERT_AGAIN,
                    d->node->key, other->node->key);
     } else if (waits) {
         draft_add(d, at, IN_UNIT, "Wants", unit);
@@ -670,8 +670,8 @@ static void connect_locally(struct draft *d, struct draft *other, bool waits)
     if (d->has_other_network || other->has_other_network)
         return;
     draft_note(other, NOTE_COMMENT, at,
-               "the port of %s is unknown, so its clients run on its machine: to avoid that, add expose, and "
-               "convert again",
+               "the port of %s is unknown, so its clients run on its machine: to avoid that, add "
+               "expose" AND_CONVERT_AGAIN,
                other->node->key);
     draft_write(&(struct draft){.project = p}, network);
     draft_add(d, at, IN_OWN, "Network", network);
@@ -714,7 +714,7 @@ static void connect_pair(struct draft *d, struct draft *other)
         NAME_SET_FOREACH (name, &other->host_names)
             if (link == NULL && d->need_count >= NEEDED_SERVICES_MAX)
                 draft_note(d, NOTE_WARNING, d->node->at,
-                           "%s resolves only %d names of other services: check Needs=", d->node->key,
+                           "%s resolves only %d names of other services: check `Needs=`", d->node->key,
                            NEEDED_SERVICES_MAX);
             else if (!name_set_has(&d->host_names, name->name))
                 networks_add_need(d, project_text(p, "%s%s", waits ? "" : "-", other->name), name->name);
@@ -729,7 +729,7 @@ static void place(struct draft *d)
 
     if (anchor->has_replicas && d->has_data && draft_fleet_key(d, "MachineID") == NULL)
         draft_note(d, anchor == d ? NOTE_WARNING : NOTE_BLOCKER, at,
-                   "replicas of %s share their volumes only within one machine: add MachineID=, or use "
+                   "replicas of %s share their volumes only within one machine: add `MachineID=`, or use "
                    "shared storage",
                    d->node->key);
     else if (anchor != d && !anchor->has_replicas)
@@ -776,8 +776,8 @@ static void note_unreachable(struct draft *d)
     }
     if (has_client)
         draft_note(d, is_worker ? NOTE_COMMENT : NOTE_WARNING, d->node->at,
-                   "no other service can reach %s%s, because it names no port: if one must, add expose, and "
-                   "convert again",
+                   "no other service can reach %s%s, because it names no port: if one must, add "
+                   "expose" AND_CONVERT_AGAIN,
                    d->node->key, d->is_used ? " but those that name it" : "");
 }
 

@@ -164,12 +164,12 @@ static void add_files(struct draft *d, const struct mount *m)
     else
         why = copy(d, &(struct mount){m->at, m->source, m->target, true, ""}, to, true);
     if (why != NULL)
-        draft_note(d, NOTE_BLOCKER, m->at, "%s, and convert again", why);
+        draft_note(d, NOTE_BLOCKER, m->at, "%s" AND_CONVERT_AGAIN, why);
     else if (!m->is_read_only)
         draft_note(d, matches_any(m->target, ONLY_READ) ? NOTE_COMMENT : NOTE_WARNING, m->at,
-                   "%s is sent with the unit, and becomes read-only: if the container writes to it, use a "
+                   "%s is sent %s, and becomes read-only: if the container writes to it, use a "
                    "named volume",
-                   m->source);
+                   m->source, d->project->is_direct ? "to the machines" : "with the unit");
 }
 
 /* ---- volumes ---- */
@@ -380,7 +380,7 @@ void mounts_add_volume(struct draft *d, struct node *item)
         draft_note(
             d, NOTE_WARNING, m.at,
             "%s has no files here, and unlike in Docker, it does not get those of the image: if it needs "
-            "them, remove driver_opts, and convert again",
+            "them, remove driver_opts" AND_CONVERT_AGAIN,
             m.source);
     if (streq(type, "tmpfs"))
         draft_add_input(d, "tmpfs", m.target);
@@ -390,7 +390,7 @@ void mounts_add_volume(struct draft *d, struct node *item)
         defaults_add_tmpfs(d, m.at,
                            project_text(p, "%s:%s%s", m.target, m.is_read_only ? "ro" : "rw", m.options));
     else if (type[0] != '\0' && !is_bind(type) && !streq(type, "volume"))
-        draft_note(d, NOTE_BLOCKER, m.at, "a volume of the type %s has no equivalent: use Mount=", type);
+        draft_note(d, NOTE_BLOCKER, m.at, "a volume of the type %s has no equivalent: use `Mount=`", type);
     else if (m.source[0] == '\0')
         data_add_anonymous(d, &m);
     else if (m.source[0] == '/')
@@ -434,7 +434,7 @@ static void add_inner(struct draft *d, const struct name_map *mounts, const stru
     else if (p->read(project_path(p, source), 0, &file) == -ENOENT)
         draft_note(
             d, NOTE_BLOCKER, outer->at,
-            "%s does not exist, so the read-only %s has no mount point for it: create it, and convert again",
+            "%s does not exist, so the read-only %s has no mount point for it: create it" AND_CONVERT_AGAIN,
             source, outer->source);
 }
 

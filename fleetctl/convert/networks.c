@@ -113,7 +113,7 @@ void networks_read(struct draft *d)
         if (driver != NULL && !matches_any(node_text(p, driver), "bridge overlay"))
             draft_note(
                 d, NOTE_BLOCKER, driver->at,
-                "the driver of the network %s has no equivalent: write a .network file, and add Network=",
+                "the driver of the network %s has no equivalent: write a .network file, and add `Network=`",
                 name_map_name(network));
         for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
             const char *address = node_get_text(p, own, keys[i]);
@@ -191,7 +191,7 @@ static void need_neighbour(struct draft *d, const struct variable *network)
             return;
     if (d->need_count >= NEEDED_SERVICES_MAX)
         draft_note(d, NOTE_WARNING, d->node->at,
-                   "%s resolves only %d names of other services: check Needs=", d->node->key,
+                   "%s resolves only %d names of other services: check `Needs=`", d->node->key,
                    NEEDED_SERVICES_MAX);
     else if (!has_extra_host(d, host))
         networks_add_need(d, project_text(p, "-%s", service_of(p, network->value, host)), host);
@@ -227,8 +227,8 @@ void networks_need_neighbours(struct draft *d)
         draft_note(
             d, name_map_count(&d->neighbours) == 0 && proxy_may_hide_targets(d) ? NOTE_WARNING : NOTE_COMMENT,
             d->node->at,
-            "%s reaches other projects only by the names in its Needs=: for a further NAME, add "
-            "Needs=-%.22s-NAME:NAME",
+            "%s reaches other projects only by the names in its `Needs=`: for a further NAME, add "
+            "`Needs=-%.22s-NAME:NAME`",
             d->node->key, shared);
 }
 
@@ -256,7 +256,7 @@ void networks_need(struct draft *d, struct position at, const char *host)
     networks_add_need(d, project_text(p, "-%s", service), host);
     p->needs_service_network = true;
     draft_note(d, NOTE_WARNING, at,
-               "%s belongs to no service of this file: Needs=-%s:%s finds it if you convert and apply its "
+               "%s belongs to no service of this file: `Needs=-%s:%s` finds it if you convert and apply its "
                "project, too, with name or external for that network%s",
                host, service, host,
                networks.count > 1 ? "; if it is on another network, correct that line" : "");

@@ -107,7 +107,7 @@ static void read_environment_file(struct draft *d, struct node *item)
     if (required != NULL)
         strlist_add(exists ? &d->given : &d->lacking, project_strip(p, "./", path, ""));
     if (!exists && (required == NULL || node_is_true(p, required)))
-        draft_note(d, NOTE_BLOCKER, item->at, "env_file %s does not exist: create it, and convert again",
+        draft_note(d, NOTE_BLOCKER, item->at, "env_file %s does not exist: create it" AND_CONVERT_AGAIN,
                    path);
 }
 

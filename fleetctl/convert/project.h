@@ -14,6 +14,7 @@
 #include "base/name_set.h"
 #include "base/str.h"
 #include "units/file.h"
+#include "units/notation.h"
 
 #define COMPOSE_FILE_MAX     ((size_t)1 << 20) /* Bytes of a Compose or environment file. */
 #define COMPOSE_EXPANDED_MAX ((size_t)8 << 20) /* Bytes of them all, with aliases and variables expanded. */
@@ -24,6 +25,9 @@
 #define WORD_CHARACTERS DIGITS LOWER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
 
 #define PLACEHOLDER_PREFIX "fleet0variable0" /* placeholders.h */
+
+/* For the end of a remedy. "apply" converts each time. */
+#define AND_CONVERT_AGAIN FOR_UNIT_FILES(", and convert again")
 
 struct position {
     const char *file;
@@ -71,8 +75,9 @@ struct project {
     /* The caller sets these for a direct conversion, which "apply" repeats for each release. Its result must
      * not depend on the computer (docs/design/compose.md). The caller also fills 'merged'. */
     bool is_direct;
-    bool skips_builds;   /* --no-build */
-    const char *preview; /* The name of --as, or NULL. */
+    const struct notation *notation; /* Of the notes. NULL: the user gets the unit files. */
+    bool skips_builds;               /* --no-build */
+    const char *preview;             /* The name of --as, or NULL. */
     const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
 
     /* The results. */
@@ -131,7 +136,8 @@ void project_file_done(void *file);
 
 /* These texts live as long as the project. project_keep() takes over its argument. */
 char *project_keep(struct project *p, char *text);
-#define project_text(p, ...) project_keep(p, xasprintf(__VA_ARGS__))
+#define project_text(p, ...)     project_keep(p, xasprintf(__VA_ARGS__))
+#define project_spell(p, marked) project_keep(p, notation_text((p)->notation, marked))
 const char *project_where(struct project *p, struct position at);
 const char *project_path(struct project *p, const char *path); /* For a path in the Compose file. */
 

@@ -59,15 +59,21 @@ static const char *find_obstacle(const struct draft *d)
     const char *host = find_name_of_host(d);
 
     if (name_set_has(&d->lines[IN_OWN], "Network=host"))
-        return "it has the host's network: to restrict it, remove network_mode, and convert again";
+        return project_spell(
+            d->project, "it has the host's network: to restrict it, remove network_mode" AND_CONVERT_AGAIN);
     NAME_SET_FOREACH (line, &d->lines[IN_OWN])
         if (str_has_prefix(line->name, "Network="))
-            return "it shares a network for a service whose port is unknown: to restrict it, give that "
-                   "service expose, and convert again";
+            return project_spell(
+                d->project,
+                "it shares a network for a service whose port is unknown: to restrict it, give that "
+                "service expose" AND_CONVERT_AGAIN);
     if (host == NULL)
         return NULL;
-    return project_text(
-        d->project, "it names its host as %s: if it does not connect there, add RestrictServices=yes", host);
+    return project_keep(
+        d->project,
+        notation_format(d->project->notation,
+                        "it names its host as %s: if it does not connect there, add `RestrictServices=yes`",
+                        host));
 }
 
 void restriction_add(struct draft *d)

@@ -12,7 +12,7 @@ void route_refuse(struct draft *d, struct position at, const char *format, ...)
 
     va_start(ap, format);
     draft_note(d, NOTE_BLOCKER, at, "%s stays offline, because %s", d->node->key,
-               project_keep(d->project, xvasprintf(format, ap)));
+               project_keep(d->project, notation_vformat(d->project->notation, format, ap)));
     va_end(ap);
     d->is_offline = true;
 }

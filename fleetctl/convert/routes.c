@@ -203,7 +203,7 @@ static void check_expected_login(struct draft *d)
             (route->is_option || name_map_count(&d->project->proxies) == 0))
             route_refuse(d, sign->at,
                          "%s leaves the login to a proxy whose rules are unknown: turn on the service's own "
-                         "login, or add PublishPassword=",
+                         "login, or add `PublishPassword=`",
                          name_map_name(sign));
 }
 
@@ -226,7 +226,7 @@ void routes_read(struct project *p)
 
         NAME_MAP_FOREACH (struct draft, d, &p->services)
             if (why != NULL && !has_own_guard(d) && name_map_count(&d->routes) > 0)
-                route_refuse(d, proxy->node->at, "%s: add its equivalent, such as PublishAllow=", why);
+                route_refuse(d, proxy->node->at, "%s: add its equivalent, such as `PublishAllow=`", why);
     }
 }
 
@@ -300,7 +300,7 @@ static void check_url(struct draft *d, const struct route *route)
                               strchr(route->host, '/') != NULL ||
                               (route->path[0] != '\0' && route->path[0] != '/')
                           ? "expected a DNS name and a path"
-                          : publish_parse(&parsed, url);
+                          : project_spell(p, publish_parse(&parsed, url));
 
     publish_done(&parsed.publish);
     if (route->host[0] == '\0')

@@ -258,11 +258,11 @@ static void add_middleware(struct traefik *t, struct router *r, const char *full
                          full_name, (int)strcspn(option, "."), option);
     }
     if (!is_defined)
-        route_refuse(r->target, r->route.at,
-                     "this project does not define the middleware %s of its router or entry point, which may "
-                     "be a login: define it in "
-                     "labels and convert again, or add its equivalent",
-                     full_name);
+        route_refuse(
+            r->target, r->route.at,
+            "this project does not define the middleware %s of its router or entry point, which may "
+            "be a login: define it in labels" FOR_UNIT_FILES(" and convert again") ", or add its equivalent",
+            full_name);
 }
 
 static void add_middlewares(struct traefik *t, struct router *r, const char *names, bool is_in_file)
@@ -330,7 +330,7 @@ static void add_entry_point(struct traefik *t, struct router *r, const char *nam
     else
         route_refuse(r->target, r->route.at,
                      "the entry point %s may be closed to the internet, and the cluster's proxies are not: "
-                     "add PublishAllow=",
+                     "add `PublishAllow=`",
                      name);
 }
 
@@ -363,7 +363,7 @@ static void add_entry_points(struct traefik *t, struct router *r)
     if (names.count == 0 && is_closed && !is_open)
         route_refuse(r->target, r->route.at,
                      "the proxy's entry points may be closed to the internet, and the cluster's proxies are "
-                     "not: add PublishAllow=");
+                     "not: add `PublishAllow=`");
     BELOW_FOREACH (setting, t, &t->own, "tls.options.default.clientauth.")
         route_refuse(r->target, setting->at, "the proxy asks for a client certificate");
     BELOW_FOREACH (setting, t, &t->labels, r->prefix) {
@@ -429,7 +429,7 @@ static void add_routes(struct traefik *t, const struct router *r, const struct m
         route.redirect = NULL;
     } else if (route.redirect != NULL && (route.redirect[0] == '\0' || route.path[0] != '\0')) {
         route_refuse(r->target, route.at,
-                     "its redirectregex has no equivalent: PublishRedirect= sends a whole name to another");
+                     "its redirectregex has no equivalent: `PublishRedirect=` sends a whole name to another");
         route.redirect = NULL;
     }
     if (route.redirect == NULL && r->is_foreign)
@@ -469,14 +469,12 @@ static void add_router(struct traefik *t, const char *prefix, const struct setti
     if (rule == NULL && !is_known)
         route_refuse(r.target, r.route.at,
                      "its router has no rule, and Traefik's default rule is unknown or has no equivalent: "
-                     "add the label "
-                     "%srule=Host(`NAME`), "
-                     "and convert again",
-                     prefix);
+                     "add the label %srule=%s" AND_CONVERT_AGAIN,
+                     prefix, "Host(`NAME`)");
     else if (!is_known)
         route_refuse(
             r.target, r.route.at,
-            "the rule of its router has no equivalent: Publish= takes the name in Host(), and a path");
+            "the rule of its router has no equivalent: `Publish=` takes the name in Host(), and a path");
     for (size_t i = 0; i < matches.count && is_known; i++)
         add_routes(t, &r, &matches.items[i]);
 }
@@ -499,7 +497,7 @@ static void check_label(struct draft *d, const struct setting *label, const stru
 
     if (matches_any(name, "traefik.tcp.routers.* traefik.udp.routers.*"))
         draft_note(d, NOTE_BLOCKER, d->node->at,
-                   "the TCP and UDP routers of %s have no equivalent: add PublishPort=", d->node->key);
+                   "the TCP and UDP routers of %s have no equivalent: add `PublishPort=`", d->node->key);
     else if (!str_has_prefix(name, "traefik.http.") && strstr(name, ".frontend.") != NULL)
         route_refuse(d, label->at,
                      "the labels of Traefik 1 are not read: remove them, and use --publish=%s:PORT=URL",

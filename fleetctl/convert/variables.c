@@ -119,11 +119,13 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
             *names = project_text(p, "%s %s", *names ?: "", name);
     }
     if (counts && value == NULL && p->error == NULL && name_set_add(&p->unset, name))
-        name_set_add(&p->warnings,
-                     project_text(p,
-                                  "%s: the variable %s is not set, and is replaced by an empty string: to "
-                                  "give it a value, set it in .env, and convert again",
-                                  project_where(p, e->at), name));
+        name_set_add(
+            &p->warnings,
+            project_keep(
+                p, notation_format(p->notation,
+                                   "%s: the variable %s is not set, and is replaced by an empty string: to "
+                                   "give it a value, set it in .env" AND_CONVERT_AGAIN,
+                                   project_where(p, e->at), name)));
     if (!counts || value == NULL || !project_spend(p, e->at, strlen(value)))
         return "";
     if (!streq(name, "PWD"))

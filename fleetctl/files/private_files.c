@@ -9,15 +9,16 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/files/overlay.h"
+#include "units/notation.h"
 
 #define NAMED_MAX 20u /* Files that others cannot read. A strict umask makes all files such. */
 
 #define PUBLIC         "every viewer, and every user of the unit's machines, can read it"
-#define USE_CREDENTIAL "use fleetctl set-credential and LoadCredential="
+#define USE_CREDENTIAL "use " FOR_UNIT_FILES("fleetctl set-credential and ") "`LoadCredential=`"
 
 static void warn(struct local_file *unit, char *what, const char *suggestion)
 {
-    unit_warnings_add(&unit->notes, 0, what, xstrdup(suggestion));
+    unit_warnings_add(&unit->notes, 0, what, notation_text(unit->file->notation, suggestion));
 }
 
 static bool has_private_key(const struct local_tree *tree, const struct manifest_entry *entry)
@@ -72,24 +73,25 @@ void private_files_check(struct local_file *unit)
     for (size_t i = 0; i < unit->tree.manifest.count; i++) {
         const struct manifest_entry *entry = &unit->tree.manifest.entries[i];
         const size_t git_size = git_directory_size(entry->path);
+        _cleanup_(freep) char *name = notation_file(unit->file->notation, entry->path);
 
         if (entry->kind == MANIFEST_DIRECTORY || (git != NULL && str_has_prefix(entry->path, git)))
             continue;
         if (git_size > 0) {
             free(git);
             git = xstrndup(entry->path, git_size + 1);
-            warn(unit, xasprintf("%s is sent with its history and its remotes' passwords, and " PUBLIC, git),
+            name[git_directory_size(name) + 1] = '\0';
+            warn(unit, xasprintf("%s is sent with its history and its remotes' passwords, and " PUBLIC, name),
                  "send a copy without it, such as one from git archive");
         } else if (has_private_key(&unit->tree, entry)) {
             warn(unit,
-                 xasprintf("%s has a private key, and every user of the unit's machines can read it",
-                           entry->path),
+                 xasprintf("%s has a private key, and every user of the unit's machines can read it", name),
                  USE_CREDENTIAL);
         } else if (private_files_is_dotenv(local_file_name(entry->path))) {
-            warn(unit, xasprintf("%s is sent, and " PUBLIC, entry->path),
+            warn(unit, xasprintf("%s is sent, and " PUBLIC, name),
                  "for secrets, " USE_CREDENTIAL "; otherwise give it another name");
         } else if (is_private(&unit->tree, entry) && ++private_count <= NAMED_MAX) {
-            warn(unit, xasprintf("others cannot read %s here, but once it is sent, " PUBLIC, entry->path),
+            warn(unit, xasprintf("others cannot read %s here, but once it is sent, " PUBLIC, name),
                  "for secrets, " USE_CREDENTIAL "; otherwise allow it with chmod -R o+rX");
         }
     }

@@ -257,7 +257,8 @@ void credential_uses_add_secret(struct credential_uses *uses, const char *name)
 const char *credential_uses_add_settable(struct credential_uses *uses, const char *word)
 {
     if (credential_name_or_prefix_check(word, NULL) < 0)
-        return "expected the name of a credential, or its beginning and \"*\", as in MaySetCredential=shop.*";
+        return "expected the name of a credential, or its beginning and \"*\", as in "
+               "`MaySetCredential=shop.*`";
     if (streq(word, CREDENTIAL_ROUTES))
         return "only the leader writes the route table";
     if (uses->settable.count == CREDENTIAL_USES_MAX)

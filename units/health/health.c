@@ -81,8 +81,8 @@ void health_read_service(struct health_rules *health, const struct unit_file *fi
         return;
     if ((unit_file_get(file, "Service", "ExecStart") == NULL && quadlet_stored_name(file) == NULL) ||
         streq(unit_file_last(file, "Service", "Type"), "oneshot"))
-        health->unfit = "health checks are only for services that keep running: remove HealthCheck= and "
-                        "ExecHealthCheck=, or move them to the service";
+        health->unfit = "health checks are only for services that keep running: remove `HealthCheck=` and "
+                        "`ExecHealthCheck=`, or move them to the service";
     else if (is_truncated(file, "StandardOutput") || is_truncated(file, "StandardError"))
         health->unfit = "a health check cannot be used with truncate: for the output, because systemd would "
                         "empty the file again when the check starts: use append:";

@@ -47,7 +47,7 @@ static const char *parse_authority(struct health_target *t, const char *open)
     if (*open != '\0' && t->host[0] == '$')
         return NULL;
     if (!is_local_name_or_address(t->host))
-        return "the host must be localhost or an IP address; for a host name, use ExecHealthCheck=";
+        return "the host must be localhost or an IP address; for a host name, use `ExecHealthCheck=`";
     t->port = 80;
     if (*port == '\0')
         return t->is_http ? NULL : "expected a port, as in tcp://localhost:5432";
@@ -63,10 +63,10 @@ static const char *parse(const char *url, const char *open, struct health_target
 
     *ret = (struct health_target){.is_http = str_has_prefix(url, "http://")};
     if (str_has_prefix(url, "https://"))
-        return "HTTPS is not supported; use ExecHealthCheck=curl --fail URL";
+        return "HTTPS is not supported; use `ExecHealthCheck=curl --fail URL`";
     if (!ret->is_http && !str_has_prefix(url, "tcp://"))
         return "expected http://localhost:PORT/PATH or tcp://localhost:PORT; for a command, use "
-               "ExecHealthCheck=";
+               "`ExecHealthCheck=`";
     problem = check_characters(url);
     if (problem != NULL)
         return problem;

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/str.h"
+#include "units/notation.h"
 #include "units/option_warnings.h"
 #include "units/options.h"
 
@@ -40,7 +41,9 @@ static char *url_warning(const struct unit_file *file, const struct requirements
 
     if (name == NULL && r->service.dynamic) {
         *ret_suggestion = "write ${PORT} instead of the number";
-        return xstrdup("HealthCheck= has a fixed port, but DynamicPort=yes gives each instance another one");
+        return notation_text(
+            file->notation,
+            "`HealthCheck=` has a fixed port, but `DynamicPort=yes` gives each instance another one");
     }
     if (name == NULL)
         return NULL;
@@ -48,8 +51,8 @@ static char *url_warning(const struct unit_file *file, const struct requirements
     size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
     if (size == 0 || may_have_variable(file, r, name, size))
         return NULL;
-    *ret_suggestion = "set it with Environment=, or use ${PORT} with DynamicPort=yes";
-    return xasprintf("HealthCheck= uses $%.*s, which is not set", (int)size, name);
+    *ret_suggestion = "set it with `Environment=`, or use ${PORT} with `DynamicPort=yes`";
+    return notation_format(file->notation, "`HealthCheck=` uses $%.*s, which is not set", (int)size, name);
 }
 
 char *health_warning(const struct unit_file *file, const struct requirements *r,
@@ -62,8 +65,8 @@ char *health_warning(const struct unit_file *file, const struct requirements *r,
         return NULL;
     if ((kind == XFLEET_HEALTH_INTERVAL || kind == XFLEET_HEALTH_TIMEOUT || kind == XFLEET_HEALTH_RETRIES) &&
         !health_is_checked(&r->health)) {
-        *ret_suggestion = "add HealthCheck= or ExecHealthCheck=";
-        return xasprintf("%s= has no effect without a health check", option->name);
+        *ret_suggestion = "add `HealthCheck=` or `ExecHealthCheck=`";
+        return notation_format(file->notation, "`%s=` has no effect without a health check", option->name);
     }
     if ((kind != XFLEET_HEALTH_CHECK && kind != XFLEET_EXEC_HEALTH_CHECK) || option->value[0] == '\0' ||
         option->value != unit_file_last(file, XFLEET_SECTION, option->name))
@@ -72,11 +75,12 @@ char *health_warning(const struct unit_file *file, const struct requirements *r,
     if (text != NULL)
         return text;
     if (kind == XFLEET_EXEC_HEALTH_CHECK && r->quadlet != NULL) {
-        *ret_suggestion = "use HealthCmd= in [Container], which runs inside of it";
-        return xstrdup("ExecHealthCheck= runs as root on the host, outside of the container");
+        *ret_suggestion = "use `HealthCmd=`" FOR_UNIT_FILES(" in [Container]") ", which runs inside of it";
+        return notation_text(file->notation,
+                             "`ExecHealthCheck=` runs as root on the host, outside of the container");
     }
     if (!restarts_after_watchdog(file)) {
-        *ret_suggestion = "add Restart=on-failure to [Service]";
+        *ret_suggestion = "add `Restart=on-failure`" FOR_UNIT_FILES(" to [Service]");
         return xstrdup("the service is stopped when its health check fails, and not restarted");
     }
     return NULL;

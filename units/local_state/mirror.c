@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/times.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 
 #define INTERVAL_MIN_MS 1000u
@@ -46,16 +47,18 @@ int mirror_check(const struct requirements *r, struct err *err)
     const struct mirror_rules *mirror = &r->mirror;
 
     if (mirror->has_delay && mirror->max_loss_ms == 0)
-        return err_set(err, -EINVAL,
-                       "FailoverDelaySec= needs FailoverMaxLossSec=, which allows the failover");
+        return notation_refuse(r->notation, err,
+                               "`FailoverDelaySec=` needs `FailoverMaxLossSec=`, which allows the failover");
     if (mirror->max_loss_ms > 0 && mirror->interval_ms == 0)
-        return err_set(err, -EINVAL, "FailoverMaxLossSec= needs a mirror: add MirrorIntervalSec=30s");
+        return notation_refuse(r->notation, err,
+                               "`FailoverMaxLossSec=` needs a mirror: add `MirrorIntervalSec=30s`");
     if (mirror->interval_ms > 0 && (r->global || r->has_machine_id))
-        return err_set(err, -EINVAL, "MirrorIntervalSec= cannot be used with %s: the unit can never move",
-                       r->global ? "Global=" : "MachineID=");
+        return notation_refuse(r->notation, err,
+                               "`MirrorIntervalSec=` cannot be used with `%s=`: the unit can never move",
+                               r->global ? "Global" : "MachineID");
     if (mirror->interval_ms > 0 && r->state.sticky == STICKY_NO)
-        return err_set(err, -EINVAL,
-                       "MirrorIntervalSec= cannot be used with Sticky=no: remove one of the two");
+        return notation_refuse(r->notation, err,
+                               "`MirrorIntervalSec=` cannot be used with `Sticky=no`: remove one of the two");
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/text.h"
 
@@ -34,7 +35,8 @@ static const char *parse_kept_mounts(struct requirements *r, const char *value)
     text_split_words(value, false, &targets);
     for (size_t i = 0; i < targets.count; i++)
         if (!keep_mount(r->quadlet, targets.items[i]))
-            return "expected paths in the container at which Volume= or Mount= has a volume or host path";
+            return "expected paths in the container at which `Volume=`" FOR_UNIT_FILES(
+                " or Mount=") " has a volume or host path";
     r->state.sticky = STICKY_YES;
     if (r->era < REQUIREMENTS_RELEASES)
         r->era = REQUIREMENTS_RELEASES;

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/text.h"
 
@@ -63,10 +64,11 @@ int release_check(const struct requirements *r, struct err *err)
         return quadlet->release[0] != '\0' ? release_check_tag(quadlet->release, err) : 0;
     if (r->released_by.count == 0)
         return 0;
-    return err_set(err, -EINVAL,
-                   "ReleasedBy= needs a tag to resolve, but %s; write Image=REGISTRY/NAME:TAG in a "
-                   ".container file, or remove ReleasedBy=",
-                   obstacles[quadlet != NULL ? quadlet->image_kind : QUADLET_IMAGE_NONE]);
+    return notation_refuse(
+        r->notation, err,
+        "`ReleasedBy=` needs a tag to resolve, but %s; write `Image=REGISTRY/NAME:TAG`" FOR_UNIT_FILES(
+            " in a .container file") ", or remove `ReleasedBy=`",
+        obstacles[quadlet != NULL ? quadlet->image_kind : QUADLET_IMAGE_NONE]);
 }
 
 char *release_tag(const struct quadlet *quadlet, const char *tag)

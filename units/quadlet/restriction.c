@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "units/notation.h"
 #include "units/quadlet/flags.h"
 #include "units/quadlet/quadlet.h"
 
@@ -67,10 +68,11 @@ static int check_network(const struct unit_file *file, const char *section, cons
 
     if (setting == NULL)
         return 0;
-    return err_set(err, -EINVAL,
-                   "%sRestrictServices=yes cannot be used with %s, because fleet must choose the network: "
-                   "remove one of the two",
-                   whose, setting);
+    return notation_refuse(
+        file->notation, err,
+        "%s`RestrictServices=yes` cannot be used with %s, because fleet must choose the network: "
+        "remove one of the two",
+        whose, setting);
 }
 
 int restriction_check(const struct unit_file *file, const struct requirements *r, struct err *err)

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/options.h"
 #include "units/quadlet/ports.h"
 #include "units/quadlet/reach.h"
@@ -24,10 +25,10 @@ struct finder {
     struct unit_warnings *warnings;
 };
 
-/* Takes 'what'. */
+/* Takes 'what'. 'suggestion' is static, and may have the marks of notation.h. */
 static void warn(const struct finder *f, char *what, const char *suggestion)
 {
-    unit_warnings_add(f->warnings, f->option->line, what, xstrdup(suggestion));
+    unit_warnings_add(f->warnings, f->option->line, what, notation_text(f->file->notation, suggestion));
 }
 
 bool quadlet_owns_option(const struct unit_file *file, const struct unit_option *option)
@@ -111,13 +112,19 @@ static void check_image(const struct finder *f, const char *value)
 
     if (quadlet->image_kind == QUADLET_IMAGE_VARYING)
         warn(f,
-             xasprintf("Image=%s has a specifier or variable, so machines may run different images", value),
+             notation_format(f->file->notation,
+                             "`Image=%s` has a specifier or variable, so machines may run different images",
+                             value),
              "write the whole name, and the cluster keeps one digest");
     else if (quadlet->image_kind == QUADLET_IMAGE_LOCAL && f->requirements->prepare.commands.count == 0)
-        warn(f, xasprintf("Image=%s is not pulled, so each machine must have it", value),
-             "push it to a registry, or ship it by Image=oci-archive:./FILE");
+        warn(f,
+             notation_format(f->file->notation, "`Image=%s` is not pulled, so each machine must have it",
+                             value),
+             "push it to a registry, or ship it by `Image=oci-archive:./FILE`");
     else if (quadlet_pulls(quadlet) && !names_registry)
-        warn(f, xasprintf("Image=%s names no registry, so each host's registries.conf decides", value),
+        warn(f,
+             notation_format(f->file->notation,
+                             "`Image=%s` names no registry, so each host's registries.conf decides", value),
              value[host_size] == '/' ? "write docker.io/ before it for Docker Hub"
                                      : "write docker.io/library/ before it for Docker Hub");
 }
@@ -264,14 +271,17 @@ static void check_port(const struct finder *f, const char *value)
         return;
     if (port.last - port.first >= QUADLET_PORTS_MAX)
         warn(f,
-             xasprintf("placement considers only the first %u ports of PublishPort=%s", QUADLET_PORTS_MAX,
-                       value),
-             "keep other users of these ports away with Conflicts=");
+             notation_format(f->file->notation,
+                             "placement considers only the first %u ports of `PublishPort=%s`",
+                             QUADLET_PORTS_MAX, value),
+             "keep other users of these ports away with `Conflicts=`");
     for (size_t i = 0;
          i < f->requirements->service.port_count && port.is_loopback && !f->requirements->service.dynamic;
          i++)
         if (f->requirements->service.ports[i].port == port.first)
-            warn(f, xasprintf("other machines cannot reach the announced port of PublishPort=%s", value),
+            warn(f,
+                 notation_format(f->file->notation,
+                                 "other machines cannot reach the announced port of `PublishPort=%s`", value),
                  "remove the loopback address");
 }
 
@@ -279,7 +289,7 @@ static void check_address(const struct finder *f, const char *value)
 {
     if (unit_name_is_template(f->requirements->quadlet->file_name) && !unit_name_text_varies(value))
         warn(f, xasprintf("instances on one machine cannot all have %s=%s", f->option->name, value),
-             "remove the line, or add MaxPer=machine=1 to [" XFLEET_SECTION "]");
+             "remove the line, or add `MaxPer=machine=1`" FOR_UNIT_FILES(" to [X-Fleet]"));
 }
 
 /* ---- the file ---- */
