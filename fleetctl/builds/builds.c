@@ -16,21 +16,33 @@
 #define BUILT_PREFIX QUADLET_SENT_DIRECTORY IMAGES_DIRECTORY /* "ID-FINGERPRINT" follows. */
 #define PLACEHOLDER  "not-built"
 
+/* The image of one container's file. */
+struct order {
+    char *name, *path;     /* Of the container. */
+    struct recipe *recipe; /* 'own', or one of builds_recipes(). */
+    struct recipe own;     /* That of a .build file. */
+    struct unit_file
+        *file; /* A copy of the container's. It gets Image=, and the rules for its architecture. */
+    struct image_files image;
+    bool is_filled;
+};
+
 struct builds {
-    enum builds_mode mode;
     struct name_map recipes;
+    struct name_map orders;  /* The container's name, path and text -> struct order */
     struct name_map results; /* key_of() -> struct build */
-    struct name_map images;  /* A number -> struct image_files */
+    struct image_files placeholder;
     struct name_set printed;
     json_t *machines;
     bool has_failed;
 };
 
-/* A unit on the way to its image. */
+/* An order that is being filled. */
 struct target {
     struct ctl *ctl;
-    struct local_file *unit;
-    const char *name;
+    enum builds_mode mode;
+    const char *as, *name;
+    struct unit_file *file;
     struct recipe *recipe;
     struct stored_image *stored;
     struct image_files *image;
@@ -41,11 +53,6 @@ static struct builds *builds_of(struct ctl *ctl)
 {
     ctl->builds = ctl->builds ?: NEW0(struct builds);
     return ctl->builds;
-}
-
-void builds_set_mode(struct ctl *ctl, enum builds_mode mode)
-{
-    builds_of(ctl)->mode = mode;
 }
 
 struct name_map *builds_recipes(struct ctl *ctl)
@@ -61,6 +68,17 @@ const json_t *builds_settings(struct ctl *ctl, const struct local_file *unit)
     return NULL;
 }
 
+static void order_done(void *data)
+{
+    struct order *order = data;
+
+    free(order->name);
+    free(order->path);
+    recipe_done(&order->own);
+    unit_file_free(order->file);
+    image_files_done(&order->image);
+}
+
 void builds_done(struct ctl *ctl)
 {
     _cleanup_(freep) struct builds *builds = TAKE_PTR(ctl->builds);
@@ -69,16 +87,21 @@ void builds_done(struct ctl *ctl)
         return;
     name_map_done(&builds->recipes, recipe_done);
     name_map_done(&builds->results, build_done);
-    name_map_done(&builds->images, image_files_done);
+    name_map_done(&builds->orders, order_done);
+    image_files_done(&builds->placeholder);
     name_set_done(&builds->printed);
     json_decref(builds->machines);
 }
 
 /* Takes over 'text'. */
-static void print_once(const struct target *t, bool is_warning, char *text)
+static void print_once(struct ctl *ctl, bool is_warning, char *text)
 {
-    if (name_set_add(&t->ctl->builds->printed, text))
-        (is_warning ? print_warning : print_error)("%s", text);
+    const bool is_new = name_set_add(&ctl->builds->printed, text);
+
+    if (is_new && is_warning)
+        print_warning("%s", text);
+    else if (is_new)
+        print_error("%s", text);
     free(text);
 }
 
@@ -93,9 +116,17 @@ static void set_image(struct unit_file *file, const char *value)
         }
 }
 
+static void use_placeholder(struct unit_file *file, struct image_files *image)
+{
+    set_image(file, BUILT_PREFIX PLACEHOLDER);
+    if (image->manifest.count == 0)
+        manifest_add(&image->manifest, &(struct manifest_entry){.path = IMAGES_DIRECTORY PLACEHOLDER,
+                                                                .kind = MANIFEST_DIRECTORY});
+}
+
 static void use_stored(const struct target *t)
 {
-    set_image(t->unit->file, unit_file_last(t->stored->file, "Container", "Image"));
+    set_image(t->file, unit_file_last(t->stored->file, "Container", "Image"));
     for (size_t i = 0; i < t->stored->files.count; i++)
         manifest_add(&t->image->manifest, &t->stored->files.entries[i]);
 }
@@ -105,7 +136,7 @@ static int use_saved(const struct target *t, const struct build *build)
     _cleanup_(freep) char *value =
         xasprintf(BUILT_PREFIX "%.*s-%s", SHORT_ID_SIZE, build->id, build->fingerprint);
 
-    set_image(t->unit->file, value);
+    set_image(t->file, value);
     for (size_t i = 0; i < build->saved.manifest.count; i++) {
         struct manifest_entry entry = build->saved.manifest.entries[i];
         _cleanup_(freep) char *path = xasprintf("%s/%s", value + strlen(QUADLET_SENT_DIRECTORY), entry.path);
@@ -115,14 +146,14 @@ static int use_saved(const struct target *t, const struct build *build)
     }
     if (str_has_prefix(t->stored->value ?: "", BUILT_PREFIX))
         print_once(
-            t, false,
+            t->ctl, false,
             xasprintf("The image of %s is new (%.*s), and that is a release%s", t->recipe->name,
                       SHORT_ID_SIZE, build->id,
                       build->is_first || strlist_has(&t->recipe->options, "--no-cache")
                           ? ": without the previous build's cache, even unchanged sources give a new image"
                           : ""));
     else
-        print_once(t, true,
+        print_once(t->ctl, true,
                    xstrdup("every user of a unit's machines can read its built image: keep secrets out of "
                            "the image's files and build arguments"));
     return manifest_finish(&t->image->manifest, t->err);
@@ -164,7 +195,7 @@ static int run_builder(const struct target *t, struct build *build, const char *
 {
     const struct build_options options = {.platform = platform,
                                           .pulls = t->ctl->options.pull,
-                                          .is_copy = t->ctl->options.as != NULL || t->recipe->is_preview};
+                                          .is_copy = t->as != NULL || t->recipe->is_preview};
     _cleanup_(strlist_done) struct strlist exposed = {0};
     int r = builder_choose(build, t->recipe, t->err);
 
@@ -179,7 +210,7 @@ static int run_builder(const struct target *t, struct build *build, const char *
         builder_prune(build, t->stored->value ?: "");
     recipe_list_exposed(t->recipe, builder_is_podman(build), &exposed);
     for (size_t i = 0; i < exposed.count; i++)
-        print_once(t, true,
+        print_once(t->ctl, true,
                    xasprintf("the build can copy %s/%s into the image, which every user of its machines can "
                              "read: add %s to .dockerignore",
                              t->recipe->context, exposed.items[i], exposed.items[i]));
@@ -210,7 +241,7 @@ static int use_build(const struct target *t, struct build *build)
     t->image->name = is_current ? NULL : xstrdup(t->recipe->name);
     if (!is_current && !has_id(stored, build->id))
         return use_saved(t, build);
-    print_once(t, false, xasprintf("Built %s; the image is unchanged", t->recipe->name));
+    print_once(t->ctl, false, xasprintf("Built %s; the image is unchanged", t->recipe->name));
     use_stored(t);
     return 0;
 }
@@ -223,7 +254,7 @@ static int build_image(const struct target *t)
     int r = recipe_complete(t->recipe, t->err) ?: read_cluster(t);
 
     if (r == 0)
-        r = platform_choose(builds->machines, t->recipe, t->stored->file, t->unit->file, t->name, &platform,
+        r = platform_choose(builds->machines, t->recipe, t->stored->file, t->file, t->name, &platform,
                             t->err);
     if (r < 0)
         return r;
@@ -238,9 +269,11 @@ static int build_image(const struct target *t)
 
 static int get_image(const struct target *t)
 {
-    const enum builds_mode mode = t->ctl->builds->mode;
+    const enum builds_mode mode = t->mode;
     const bool no_build = t->ctl->options.no_build;
-    int r = t->ctl->api != NULL ? stored_image_read(t->ctl, t->name, t->stored, t->err) : 0;
+    _cleanup_(freep) char *stored_name =
+        t->as != NULL ? xasprintf("%s-%s", t->as, t->name) : xstrdup(t->name);
+    int r = t->ctl->api != NULL ? stored_image_read(t->ctl, stored_name, t->stored, t->err) : 0;
 
     if (mode == BUILDS_CHECK) {
         if (r < 0)
@@ -251,23 +284,58 @@ static int get_image(const struct target *t)
         return r;
     if (t->stored->file != NULL && (mode != BUILDS_ALL || no_build)) {
         use_stored(t);
-        platform_keep(t->unit->file, t->stored->file);
+        platform_keep(t->file, t->stored->file);
         return 0;
     }
     if (mode == BUILDS_CHECK) {
-        set_image(t->unit->file, BUILT_PREFIX PLACEHOLDER);
-        manifest_add(&t->image->manifest, &(struct manifest_entry){.path = IMAGES_DIRECTORY PLACEHOLDER,
-                                                                   .kind = MANIFEST_DIRECTORY});
+        use_placeholder(t->file, t->image);
         return 0;
     }
     return no_build ? err_set(t->err, -EINVAL, "the cluster has no image to keep: omit --no-build")
                     : build_image(t);
 }
 
-/* ---- recipes ---- */
+static int fill(struct ctl *ctl, struct order *order, enum builds_mode mode, const char *as, struct err *err)
+{
+    _cleanup_(stored_image_done) struct stored_image stored = {0};
+    const struct target t = {.ctl = ctl,
+                             .mode = mode,
+                             .as = as,
+                             .name = order->name,
+                             .file = order->file,
+                             .recipe = order->recipe,
+                             .stored = &stored,
+                             .image = &order->image,
+                             .err = err};
+
+    if (get_image(&t) < 0) {
+        ctl->builds->has_failed = true;
+        return err_prefix(err, -EINVAL, "the build of %s", order->recipe->name);
+    }
+    order->is_filled = true;
+    return 0;
+}
+
+int builds_fill(struct ctl *ctl, const struct local_file *unit, enum builds_mode mode, const char *as,
+                struct err *err)
+{
+    for (size_t i = 0; i < unit->orders.count; i++) {
+        struct order *order = name_map_get(&ctl->builds->orders, unit->orders.items[i]);
+        const int r = order->is_filled ? 0 : fill(ctl, order, mode, as, err);
+
+        if (r < 0 && !streq(order->path, unit->path)) /* It is another file of the pod. */
+            return err_prefix(err, r, "%s", local_file_name(order->path));
+        if (r < 0)
+            return r;
+    }
+    return 0;
+}
+
+/* ---- orders ---- */
 
 /* Returns 1 if the unit takes its image from a registry instead. */
-static int read_build_file(struct local_file *unit, const char *name, struct recipe *ret, struct err *err)
+static int read_build_file(struct ctl *ctl, struct local_file *unit, const char *name, struct recipe *ret,
+                           struct err *err)
 {
     _cleanup_(requirements_freep) struct requirements *requirements = requirements_new(unit->file, NULL);
     _cleanup_(freep) char *path = local_file_template_path(unit->path, name);
@@ -290,36 +358,63 @@ static int read_build_file(struct local_file *unit, const char *name, struct rec
         return err_set(err, -EINVAL,
                        "a unit with ReleasedBy= is not built: name an image in a registry in ImageTag= of %s",
                        name);
-    print_error("%s is not built, because %s has ReleasedBy=", name, unit->path);
+    print_once(ctl, false, xasprintf("%s is not built, because %s has ReleasedBy=", name, unit->path));
     set_image(unit->file, tags.items[0]);
     return 1;
 }
 
-int builds_resolve(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)
+/* Appends the lines that 'to' does not have yet. */
+static void add_further_lines(struct unit_file *to, const struct unit_file *from)
+{
+    for (size_t i = to->count; i < from->count; i++)
+        unit_file_add(to, from->options[i].section, from->options[i].name, from->options[i].value);
+}
+
+/* Takes over the content of 'own'. 'shared' may be NULL. */
+static struct order *find_order(struct builds *builds, const struct local_file *unit, const char *name,
+                                struct recipe *shared, struct recipe *own)
+{
+    _cleanup_(freep) char *text = unit_file_serialize(unit->file, NULL),
+                          *key = xasprintf("%s\n%s\n%s", name, unit->path, text);
+    struct order *order = NAME_MAP_ENSURE(&builds->orders, key, struct order);
+
+    if (order->file != NULL)
+        return order;
+    *order = (struct order){.name = xstrdup(name),
+                            .path = xstrdup(unit->path),
+                            .recipe = shared ?: &order->own,
+                            .own = *own,
+                            .file = unit_file_new()};
+    *own = (struct recipe){0};
+    add_further_lines(order->file, unit->file);
+    return order;
+}
+
+int builds_order(struct ctl *ctl, struct local_file *unit, const char *name, struct strlist *ret_orders,
+                 struct err *err)
 {
     struct builds *builds = builds_of(ctl);
-    _cleanup_(freep) char *value = quadlet_last(unit->file, "Container", "Image"), *number = NULL;
-    _cleanup_(stored_image_done) struct stored_image stored = {0};
-    _cleanup_(recipe_done) struct recipe of_file = {0};
-    struct target t = {.ctl = ctl,
-                       .unit = unit,
-                       .name = name,
-                       .recipe = name_map_get(&builds->recipes, value) ?: &of_file,
-                       .stored = &stored,
-                       .err = err};
-    int r = 0;
+    _cleanup_(freep) char *value = quadlet_last(unit->file, "Container", "Image");
+    _cleanup_(recipe_done) struct recipe own = {0};
+    struct recipe *shared = name_map_get(&builds->recipes, value);
+    const struct order *order;
 
-    if (t.recipe == &of_file) {
-        if (quadlet_kind_of(value) != QUADLET_BUILD || strpbrk(value, ":/") != NULL)
-            return 0;
-        r = read_build_file(unit, value, &of_file, err);
+    if (shared == NULL) {
+        const bool names_build_file = quadlet_kind_of(value) == QUADLET_BUILD && strpbrk(value, ":/") == NULL;
+        const int r = names_build_file ? read_build_file(ctl, unit, value, &own, err) : 1;
+
+        if (r != 0)
+            return r < 0 ? r : 0;
     }
-    if (r == 0) {
-        number = xasprintf("%zu", name_map_count(&builds->images));
-        unit->image = t.image = NAME_MAP_ENSURE(&builds->images, number, struct image_files);
-        if (get_image(&t) < 0)
-            r = err_prefix(err, -EINVAL, "the build of %s", t.recipe->name);
+    order = find_order(builds, unit, name, shared, &own);
+    if (!order->is_filled) {
+        use_placeholder(unit->file, &builds->placeholder);
+        unit->image = &builds->placeholder;
+        strlist_add(ret_orders, name_map_name(order));
+        return 0;
     }
-    builds->has_failed |= r < 0;
-    return r < 0 ? r : 0;
+    set_image(unit->file, unit_file_last(order->file, "Container", "Image"));
+    add_further_lines(unit->file, order->file);
+    unit->image = &order->image;
+    return 0;
 }

@@ -40,12 +40,10 @@ static int read_files(struct ctl *ctl, struct stored_image *image, struct err *e
 
 int stored_image_read(struct ctl *ctl, const char *name, struct stored_image *ret, struct err *err)
 {
-    _cleanup_(freep) char *own = ctl->options.as != NULL ? xasprintf("%s-%s", ctl->options.as, name)
-                                                         : xstrdup(name),
-                          *template = unit_name_template(own);
+    _cleanup_(freep) char *template = unit_name_template(name);
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(json_decrefp) json_t *unit = NULL;
-    int r = ctl_api_get(ctl->api, "units", own, &unit, err);
+    int r = ctl_api_get(ctl->api, "units", name, &unit, err);
 
     if (r == -ENOENT && template != NULL)
         r = ctl_api_get(ctl->api, "units", template, &unit, err);

@@ -15,7 +15,7 @@ struct stored_image {
 
 void stored_image_done(struct stored_image *image);
 
-/* 'name' is the unit's, without the prefix of --as. An instance may have the image of its template. */
+/* 'name' is the unit's in the cluster. An instance may have the image of its template. */
 int stored_image_read(struct ctl *ctl, const char *name, struct stored_image *ret, struct err *err);
 
 /* Fills 'held'. */

@@ -3,6 +3,7 @@
 
 #include "fleetctl/changes/apply_files.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "base/times.h"
 #include "base/utf8.h"
 #include "fleetctl/addons/directory.h"
+#include "fleetctl/builds/scratch.h"
 #include "fleetctl/changes/apply_as.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/checkout.h"
@@ -33,27 +35,34 @@
 #include "units/timer.h"
 
 /* The objects are indexes, which keep the cost linear in the number of files. */
-struct reader {
+struct apply_reader {
     struct apply_files *files;
     struct ctl *ctl;
-    json_t *paths;         /* Unit name -> the path of its file. */
-    json_t *aliases;       /* Directory, with a slash or "" -> unit_directory_aliases(). */
-    json_t *used;          /* The real paths of the directories that were read. */
-    json_t *said;          /* For local_file_warn(). */
-    struct strlist others; /* The paths of the entries that are no unit files. */
+    json_t *paths;            /* Unit name -> the path of its file. */
+    json_t *aliases;          /* Directory, with a slash or "" -> unit_directory_aliases(). */
+    json_t *used;             /* The real paths of the directories that were read. */
+    json_t *said;             /* For local_file_warn(). */
+    struct strlist others;    /* The paths of the entries that are no unit files. */
+    struct strlist arguments; /* For each directory: its path. */
+    struct apply_as as;
     int result;
 };
 
-static void reader_done(struct reader *rd)
+static void reader_free(struct apply_reader *rd)
 {
+    if (rd == NULL)
+        return;
     json_decref(rd->paths);
     json_decref(rd->aliases);
     json_decref(rd->used);
     json_decref(rd->said);
     strlist_done(&rd->others);
+    strlist_done(&rd->arguments);
+    apply_as_done(&rd->as);
+    free(rd);
 }
 
-static void report(struct reader *rd, int r, const struct err *err)
+static void report(struct apply_reader *rd, int r, const struct err *err)
 {
     if (r >= 0)
         return;
@@ -71,7 +80,7 @@ static void leave_out(const char *path, const char *why)
     print_warning("%s: ignored: %s", path, why);
 }
 
-static void mark_used(struct reader *rd, const char *path)
+static void mark_used(struct apply_reader *rd, const char *path)
 {
     _cleanup_(freep) char *found = overlay_find(path), *real = realpath(found, NULL);
 
@@ -80,7 +89,7 @@ static void mark_used(struct reader *rd, const char *path)
 }
 
 /* A file that a unit names is not left out, even if it looks like a part of a unit. */
-static void mark_files_used(struct reader *rd, const struct local_tree *tree)
+static void mark_files_used(struct apply_reader *rd, const struct local_tree *tree)
 {
     for (size_t i = 0; i < tree->manifest.count; i++) {
         const char *path = tree->manifest.entries[i].path;
@@ -90,7 +99,7 @@ static void mark_files_used(struct reader *rd, const struct local_tree *tree)
     }
 }
 
-static bool is_used(const struct reader *rd, const char *path)
+static bool is_used(const struct apply_reader *rd, const char *path)
 {
     _cleanup_(freep) char *found = overlay_find(path), *real = realpath(found, NULL);
 
@@ -109,7 +118,7 @@ static void file_done(struct apply_file *file)
     free(file->start.problem);
 }
 
-static void find_links(struct reader *rd, const char *path, const char *name, struct strlist *ret)
+static void find_links(struct apply_reader *rd, const char *path, const char *name, struct strlist *ret)
 {
     _cleanup_(freep) char *directory = local_file_template_path(path, "");
     const json_t *link;
@@ -125,7 +134,14 @@ static void find_links(struct reader *rd, const char *path, const char *name, st
         strlist_add(ret, json_string_value(link));
 }
 
-static int read_unit(struct reader *rd, const char *path, struct apply_file *file, struct err *err)
+static int name_unit(const struct local_file *unit, int r, struct err *err)
+{
+    _cleanup_(freep) char *found = overlay_find(unit->path);
+
+    return err_prefix(err, r, "%s%s", found, unit->parts.count > 0 ? " with its drop-ins" : "");
+}
+
+static int read_unit(struct apply_reader *rd, const char *path, struct apply_file *file, struct err *err)
 {
     _cleanup_(freep) char *found = overlay_find(path);
     int r = unit_name_check(file->name, err);
@@ -146,11 +162,11 @@ static int read_unit(struct reader *rd, const char *path, struct apply_file *fil
     mark_files_used(rd, &file->local->tree);
     for (size_t i = 0; i < file->local->companion_paths.count; i++)
         mark_used(rd, file->local->companion_paths.items[i]);
-    return r < 0 ? err_prefix(err, r, "%s%s", found, file->local->parts.count > 0 ? " with its drop-ins" : "")
-                 : 0;
+    return r < 0 ? name_unit(file->local, r, err) : 0;
 }
 
-static int add_unit(struct reader *rd, const char *path, const char *name, int directory, struct err *err)
+static int add_unit(struct apply_reader *rd, const char *path, const char *name, int directory,
+                    struct err *err)
 {
     _cleanup_(file_done) struct apply_file file = {.name = xstrdup(name), .directory = directory};
     const char *other = json_string_value(json_object_get(rd->paths, name));
@@ -177,7 +193,7 @@ static int add_unit(struct reader *rd, const char *path, const char *name, int d
 }
 
 /* An alias stands for its unit. */
-static int add_file(struct reader *rd, const char *path, int directory, struct err *err)
+static int add_file(struct apply_reader *rd, const char *path, int directory, struct err *err)
 {
     _cleanup_(freep) char *name = local_names_unit(path),
                           *unit = unit_name_check(name, NULL) == 0 ? unit_directory_alias_of(path) : NULL,
@@ -188,7 +204,7 @@ static int add_file(struct reader *rd, const char *path, int directory, struct e
 }
 
 /* A pod is applied as a whole, whichever of its files is named. */
-static void add_pods(struct reader *rd)
+static void add_pods(struct apply_reader *rd)
 {
     const size_t count = rd->files->count;
 
@@ -220,7 +236,7 @@ static int add_directory_name(struct apply_files *files, const char *path, struc
     origin = xasprintf("%s:%s", host.nodename, real);
     strlist_take(&files->directories, utf8_plain(name, SIZE_MAX));
     strlist_take(&files->origins, utf8_plain(origin, SIZE_MAX));
-    strlist_take(&files->repositories, checkout_marks(real));
+    strlist_add(&files->real_paths, real);
     return 0;
 }
 
@@ -237,7 +253,7 @@ static bool is_replica(const char *template_path, const char *template, const ch
 
 /* An instance that has drop-ins, but only its template's file, needs a unit of its own. 'path' is that of an
  * entry that may be their directory. */
-static int add_instance(struct reader *rd, const char *path, int directory, struct err *err)
+static int add_instance(struct apply_reader *rd, const char *path, int directory, struct err *err)
 {
     _cleanup_(freep) char *name = dropin_stem_of(strrchr(path, '/') + 1),
                           *template = name != NULL ? unit_name_template(name) : NULL,
@@ -258,7 +274,7 @@ static int add_instance(struct reader *rd, const char *path, int directory, stru
     return 0;
 }
 
-static int add_entry(struct reader *rd, const char *path, int directory, struct err *err)
+static int add_entry(struct apply_reader *rd, const char *path, int directory, struct err *err)
 {
     _cleanup_(freep) char *found = overlay_find(path);
     struct stat st;
@@ -277,7 +293,12 @@ static int add_entry(struct reader *rd, const char *path, int directory, struct 
     return 0;
 }
 
-static int add_directory(struct reader *rd, const char *path, struct err *err)
+static int refuse_directory(const char *path, struct err *err)
+{
+    return err_set(err, -EINVAL, "%s: nothing was changed", path);
+}
+
+static int add_directory(struct apply_reader *rd, const char *path, struct err *err)
 {
     const int directory = (int)rd->files->directories.count;
     const char *slash = str_has_suffix(path, "/") ? "" : "/";
@@ -293,6 +314,7 @@ static int add_directory(struct reader *rd, const char *path, struct err *err)
     r = add_directory_name(rd->files, path, err);
     if (r < 0)
         return r;
+    strlist_add(&rd->arguments, path);
     mark_used(rd, path);
     for (size_t i = 0; i < names.count && !has_too_many(rd->files); i++) {
         _cleanup_(freep) char *entry = xasprintf("%s%s%s", path, slash, names.items[i]);
@@ -304,7 +326,7 @@ static int add_directory(struct reader *rd, const char *path, struct err *err)
         has_units = has_units || (unit_directory_is_unit(entry) && !dropin_files_is_masked(entry));
     }
     if (failed)
-        return err_set(err, -EINVAL, "%s: nothing was changed", path);
+        return refuse_directory(path, err);
     for (size_t i = 0; i < names.count && !has_units; i++)
         if (quadlet_kind_of(names.items[i]) == QUADLET_NONE && local_names_check(names.items[i], err) < 0)
             return err_prefix(err, -EINVAL, "%s has no unit files, only %s", path, names.items[i]);
@@ -338,7 +360,7 @@ static bool is_part_of_unit(const char *directory)
     return stem != NULL && (strchr(stem, '.') != NULL || !has_unit_files(directory));
 }
 
-static int add_argument(struct reader *rd, const char *arg, struct err *err)
+static int add_argument(struct apply_reader *rd, const char *arg, struct err *err)
 {
     _cleanup_(freep) char *path = local_names_path(arg);
     struct stat st;
@@ -429,7 +451,7 @@ static void warn_of_jobs(const struct apply_file *file, const struct apply_file 
     unit_warnings_done(&warnings);
 }
 
-static void warn(const struct reader *rd)
+static void warn(const struct apply_reader *rd)
 {
     for (size_t i = 0; i < rd->others.count; i++) {
         const char *path = rd->others.items[i];
@@ -451,40 +473,92 @@ static void warn(const struct reader *rd)
 
 /* ---- all files ---- */
 
-int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args)
+/* Also after an error, so that one attempt shows all mistakes. */
+static int finish(struct apply_files *files)
 {
-    _cleanup_(reader_done) struct reader rd = {.files = files,
-                                               .ctl = ctl,
-                                               .paths = json_object(),
-                                               .aliases = json_object(),
-                                               .used = json_object(),
-                                               .said = json_object()};
-    _cleanup_(apply_as_done) struct apply_as as = {0};
-    struct err why = {0};
+    const int r = files->reader->result;
 
-    if (ctl->options.as != NULL)
-        report(&rd, apply_as_begin(&as, ctl, args, !files->may_repeat, &why), &why);
-    if (rd.result < 0)
-        return rd.result;
-    for (size_t i = 0; i < args->count; i++) {
-        struct err err = {0};
-
-        report(&rd, add_argument(&rd, args->items[i], &err), &err);
-        if (has_too_many(files))
-            return -E2BIG;
-    }
-    add_pods(&rd);
-    if (ctl->options.as != NULL && rd.result == 0)
-        rd.result = apply_as_rename(&as, files);
     if (files->count > 1)
         qsort(files->items, files->count, sizeof *files->items, compare_files);
     find_starters(files);
-    warn(&rd);
-    if (rd.result == 0 && files->count == 0) {
+    warn(files->reader);
+    reader_free(TAKE_PTR(files->reader));
+    if (r == 0 && files->count == 0) {
         print_error("No unit files given: name the unit file, and its drop-ins are read with it");
         return -EINVAL;
     }
-    return rd.result;
+    return r;
+}
+
+int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args)
+{
+    struct apply_reader *rd = files->reader = NEW0(struct apply_reader);
+    struct err why = {0};
+
+    *rd = (struct apply_reader){.files = files,
+                                .ctl = ctl,
+                                .paths = json_object(),
+                                .aliases = json_object(),
+                                .used = json_object(),
+                                .said = json_object()};
+    if (files->as != NULL)
+        report(rd, apply_as_begin(&rd->as, ctl, args, !files->may_repeat, &why), &why);
+    if (rd->result < 0)
+        return rd->result;
+    for (size_t i = 0; i < args->count; i++) {
+        struct err err = {0};
+
+        report(rd, add_argument(rd, args->items[i], &err), &err);
+        if (has_too_many(files))
+            return -E2BIG;
+    }
+    add_pods(rd);
+    return rd->result < 0 ? finish(files) : 0;
+}
+
+static bool has_orders(const struct apply_files *files)
+{
+    for (size_t i = 0; i < files->count; i++)
+        if (files->items[i].local->orders.count > 0)
+            return true;
+    return false;
+}
+
+/* The units of a directory follow each other. */
+static void build_units(struct apply_reader *rd, enum builds_mode mode)
+{
+    struct apply_files *files = rd->files;
+    bool has_failed = false; /* In the present directory. */
+
+    for (size_t i = 0; i < files->count; i++) {
+        struct apply_file *file = &files->items[i];
+        const bool is_last = i + 1 == files->count || file[1].directory != file->directory;
+        struct err err = {0};
+        const int r =
+            files_build_unit(rd->ctl, file->name, &file->links, mode, files->as, &file->local, &err);
+
+        if (r < 0)
+            report(rd, name_unit(file->local, r, &err), &err);
+        has_failed |= r < 0;
+        if (has_failed && is_last && file->directory >= 0)
+            report(rd, refuse_directory(rd->arguments.items[file->directory], &err), &err);
+        has_failed &= !is_last;
+    }
+}
+
+int apply_files_build(struct apply_files *files, enum builds_mode mode)
+{
+    struct apply_reader *rd = files->reader;
+
+    assert(rd != NULL && rd->result == 0);
+    if (has_orders(files)) {
+        for (size_t i = 0; i < files->shipped.count; i++) /* Builds take long, and are often interrupted. */
+            scratch_remove_at_end(files->shipped.items[i]);
+        build_units(rd, mode);
+    }
+    if (files->as != NULL && rd->result == 0)
+        rd->result = apply_as_rename(&rd->as, files);
+    return finish(files);
 }
 
 void apply_files_place(struct apply_files *files, bool may_add)
@@ -521,6 +595,7 @@ void apply_files_done(struct apply_files *files)
     free(files->items);
     strlist_done(&files->directories);
     strlist_done(&files->origins);
-    strlist_done(&files->repositories);
+    strlist_done(&files->real_paths);
+    reader_free(files->reader);
     *files = (struct apply_files){0};
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/str.h"
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/local_files.h"
 #include "fleetctl/ctl.h"
 #include "units/directory/starts.h"
@@ -19,19 +20,28 @@ struct apply_file {
 struct apply_files {
     bool may_repeat;          /* Set by the caller: a second file for a unit is checked, and is no error. */
     bool prunes;              /* Set by the caller: the unit of a file that is left out would be destroyed. */
-    struct apply_file *items; /* By name. */
+    const char *as;           /* Set by the caller: the name of --as, if the units are to get it. */
+    struct apply_file *items; /* By name, once they are built. */
     size_t count, capacity;
-    struct strlist directories;  /* The names of the directories among the arguments. */
-    struct strlist origins;      /* For each directory: "HOST:PATH". */
-    struct strlist repositories; /* For each directory: checkout_marks(). */
-    struct strlist shipped;      /* The temporary directories of add-ons and of a Compose file. */
+    struct strlist directories; /* The names of the directories among the arguments. */
+    struct strlist origins;     /* For each directory: "HOST:PATH". */
+    struct strlist real_paths;  /* For each directory: a path in its git checkout, if it has one. */
+    struct strlist shipped;     /* The temporary directories of add-ons and of a Compose file. */
     struct starts *starts;
+    struct apply_reader *reader; /* Between reading and building. */
 };
 
-/* Reads and checks all files. Prints every error, and returns -EINVAL if there are any. Warns about mistakes
- * in the files, and about everything in a directory that looks like a unit or a part of one and is left out.
- * With 'prunes', returns -E2BIG without a message as soon as there are more units than one request takes. */
+/* Reads and checks all files, and starts no program. Prints every error, and returns -EINVAL if there are
+ * any. With 'prunes', returns -E2BIG without a message as soon as there are more units than one request
+ * takes. */
 int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args);
+
+/* Makes the units as the cluster is to get them: with their images, and with the names of 'as'. Warns about
+ * mistakes in the files, and about everything in a directory that looks like a unit or a part of one and is
+ * left out; a reading that fails does that itself. Prints every error, and returns -EINVAL if there are any.
+ */
+int apply_files_build(struct apply_files *files, enum builds_mode mode);
+
 /* After this, no file can be read or uploaded. A signal in a long wait then leaves nothing behind. */
 void apply_files_close(struct apply_files *files);
 void apply_files_done(struct apply_files *files);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/parse.h"
+#include "fleetctl/changes/checkout.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/compose/credentials.h"
@@ -119,22 +120,24 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
     } else if (ctl->options.regenerate || ctl->options.update_credentials) {
         return ctl_usage("--regenerate and --update-credentials need a Compose file");
     } else {
+        request->files.as = ctl->options.as;
         r = apply_files_read(&request->files, ctl, args);
     }
     if (r == -E2BIG)
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
-    if (r < 0)
-        return CTL_EXIT_FAILED;
-    json_object_set_new(request->change.more, "folders", ctl_api_array(&request->files.directories));
-    json_object_set_new(request->change.more, "origins", ctl_api_array(&request->files.origins));
-    json_object_set_new(request->change.more, "repositories", ctl_api_array(&request->files.repositories));
-    return CTL_EXIT_DONE;
+    return r < 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
+}
+
+int apply_request_build(struct apply_request *request, enum builds_mode mode)
+{
+    return apply_files_build(&request->files, mode) < 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }
 
 void apply_request_done(struct apply_request *request)
 {
     apply_files_done(&request->files);
     compose_free(request->compose);
+    strlist_done(&request->repositories);
     json_decref(request->units);
     json_decref(request->warned);
     json_decref(request->change.more);
@@ -175,6 +178,18 @@ static int read_stored(struct apply_files *files, struct ctl *ctl, struct err *e
     return r;
 }
 
+/* The cluster knows an application by its directory and its repository. */
+static void name_applications(struct apply_request *request)
+{
+    const struct apply_files *files = &request->files;
+
+    for (size_t i = 0; i < files->real_paths.count; i++)
+        strlist_take(&request->repositories, checkout_marks(files->real_paths.items[i]));
+    json_object_set_new(request->change.more, "folders", ctl_api_array(&files->directories));
+    json_object_set_new(request->change.more, "origins", ctl_api_array(&files->origins));
+    json_object_set_new(request->change.more, "repositories", ctl_api_array(&request->repositories));
+}
+
 static void warn_of_separation(const struct apply_files *files)
 {
     _cleanup_(peer_graph_done) struct peer_graph graph = peer_graph_of(files);
@@ -197,9 +212,10 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 {
     int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
 
+    name_applications(request);
     if (r == 0 && request->compose != NULL)
         r = level >= LEVEL_COMPOSE || level == APPLY_LEVEL_UNKNOWN
-                ? compose_compare(request->compose, err)
+                ? compose_compare(request->compose, &request->files, request->repositories.items[0], err)
                 : err_set(err, -EPROTO,
                           "a Compose file requires fleet 3.2.0 or newer on all machines (fleetctl "
                           "list-machines shows the older ones)");

@@ -11,7 +11,8 @@
 
 struct apply_request {
     struct apply_files files;
-    struct compose *compose; /* NULL: the arguments are no Compose file. */
+    struct compose *compose;     /* NULL: the arguments are no Compose file. */
+    struct strlist repositories; /* For each directory: checkout_marks(). */
     json_t *units;
     json_t *warned; /* The cluster's warnings that were printed, as keys. */
     bool is_whole;  /* The units fit into one HTTP request. */
@@ -22,9 +23,12 @@ struct apply_request {
     struct change_request change; /* Its members are owned here. */
 };
 
-/* Reads the options and the files, without the cluster. Prints all errors and warnings. Returns an enum
+/* Reads the options and the files, without the cluster. Starts no program. Prints all errors. Returns an enum
  * ctl_exit. */
 int apply_request_read(struct apply_request *request, struct ctl *ctl, const struct strlist *args);
+
+/* Builds the images, and completes the units. Prints all errors and warnings. Returns an enum ctl_exit. */
+int apply_request_build(struct apply_request *request, enum builds_mode mode);
 void apply_request_done(struct apply_request *request);
 
 /* Completes the files and the request for a cluster of this feature level, or for the newest one. Fails with

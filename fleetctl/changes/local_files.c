@@ -90,6 +90,7 @@ void local_file_free(struct local_file *s)
     strlist_done(&s->directories);
     strlist_done(&s->companion_paths);
     local_tree_done(&s->tree);
+    strlist_done(&s->orders);
     free(s->first_image);
     free(s->path);
     free(s);

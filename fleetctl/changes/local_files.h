@@ -27,6 +27,7 @@ struct local_file {
     struct strlist companion_paths;  /* Of the Quadlet files that travel with it, and of their directories. */
     struct local_tree tree;          /* The files that it names (fleetctl/files/attach.h). */
     const struct image_files *image; /* NULL: it is not built (fleetctl/builds/builds.h). Borrowed. */
+    struct strlist orders;           /* The images that it still lacks; each has a placeholder. */
     char *first_image;               /* FIRST_IMAGE_OPTION of a Quadlet file, or NULL. */
     char hash[UNIT_HASH_SIZE];
 };

@@ -54,13 +54,16 @@ static void __attribute__((format(printf, 2, 3))) say(struct strlist *lines, con
 
 /* ---- local files ---- */
 
+static enum builds_mode builds_mode_of(const struct ctl *ctl)
+{
+    return ctl->options.replace ? BUILDS_ALL : BUILDS_NEW;
+}
+
 static int read_source(struct ctl *ctl, const char *path, const char *name, struct local_file **ret,
                        struct err *err)
 {
-    int r;
+    const int r = files_read_and_build(ctl, path, name, builds_mode_of(ctl), ret, err);
 
-    builds_set_mode(ctl, ctl->options.replace ? BUILDS_ALL : BUILDS_NEW);
-    r = files_read_unit(ctl, path, name, NULL, ret, err);
     if (*ret == NULL)
         return r == -ENOENT ? 0 : err_prefix(err, r, "failed getting Unit(%s) from file", path);
     return r < 0 ? err_prefix(err, r, "%s", path) : 0;
@@ -86,7 +89,7 @@ static int read_template(struct ctl *ctl, struct unit_plan_item *item, struct er
     r = dropin_files_read_unit(item->template_path, item->name, NULL, &own, err);
     if (r < 0 || own->directories.count == item->local_template->directories.count)
         return r;
-    r = files_read_unit(ctl, item->template_path, item->name, NULL, &item->local, err);
+    r = files_read_and_build(ctl, item->template_path, item->name, builds_mode_of(ctl), &item->local, err);
     return r < 0 ? err_prefix(err, r, "%s", item->path) : 0;
 }
 

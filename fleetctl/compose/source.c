@@ -8,7 +8,6 @@
 
 #include "base/utf8.h"
 #include "fleetctl/builds/builds.h"
-#include "fleetctl/builds/scratch.h"
 #include "fleetctl/changes/apply_as.h"
 #include "fleetctl/changes/checkout.h"
 #include "fleetctl/client/ssh.h"
@@ -152,18 +151,17 @@ static int read_units(struct compose *c, struct apply_files *files)
     struct project *p = &c->project;
     const mode_t mask = umask(0);
     const bool is_written = compose_write(p, p->output);
-    char *as = TAKE_PTR(c->ctl->options.as), *directory = (char *)p->output;
-    int r;
+    char *directory = (char *)p->output;
 
     umask(mask);
-    if (name_map_count(p->recipes) > 0) /* Builds take long, and are often interrupted. */
-        scratch_remove_at_end(p->output);
-    r = is_written ? apply_files_read(files, c->ctl, &(struct strlist){.items = &directory, .count = 1})
-                   : -EIO;
-    c->ctl->options.as = as;
-    if (r < 0)
-        return r;
-    NAME_MAP_FOREACH (struct draft, d, &p->services) {
+    if (!is_written)
+        return -EIO;
+    return apply_files_read(files, c->ctl, &(struct strlist){.items = &directory, .count = 1});
+}
+
+static void add_units(struct compose *c, const struct apply_files *files)
+{
+    NAME_MAP_FOREACH (struct draft, d, &c->project.services) {
         const struct apply_file *file = apply_files_find(files, compose_unit_name(d));
 
         *NAME_MAP_ENSURE(&c->edit.after, file->name, struct compose_unit) =
@@ -178,7 +176,6 @@ static int read_units(struct compose *c, struct apply_files *files)
                                   .draft = d,
                                   .local = file->local};
     }
-    return 0;
 }
 
 static void set_only(struct strlist *list, const char *text)
@@ -196,12 +193,12 @@ static void name_application(struct compose *c, struct apply_files *files)
     uname(&host);
     c->real_path = project_text(p, "%s/%s", p->real_directory, p->file_name);
     c->place = project_keep(p, checkout_directory_name(c->real_path));
-    c->marks = project_keep(p, checkout_marks(p->real_directory));
     c->suffix = project_text(p, "/%s%s%s", name, p->preview != NULL ? "/" : "", p->preview ?: "");
     set_only(&files->directories, project_text(p, "%s%s", c->place, c->suffix));
     set_only(&files->origins, project_text(p, "%s:%s/%s%s%s", host.nodename, c->real_path, name,
                                            p->preview != NULL ? " as " : "", p->preview ?: ""));
-    set_only(&files->repositories, c->marks);
+    strlist_done(&files->real_paths);
+    strlist_add(&files->real_paths, p->real_directory);
 }
 
 struct compose *compose_new(struct ctl *ctl, const struct compose_cluster *cluster)
@@ -260,8 +257,10 @@ void compose_free(struct compose *c)
     free(c);
 }
 
-int compose_compare(struct compose *c, struct err *err)
+int compose_compare(struct compose *c, const struct apply_files *files, const char *marks, struct err *err)
 {
+    c->marks = marks;
+    add_units(c, files);
     compose_survey(c);
     judge(c, GUARDS_OF_UNITS);
     if (c->result < 0)

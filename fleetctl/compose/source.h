@@ -16,7 +16,7 @@ void compose_free(struct compose *c);
 
 /* Compares the units with the cluster's, and keeps the unchanged ones. Prints all objections, and then fails.
  */
-int compose_compare(struct compose *c, struct err *err);
+int compose_compare(struct compose *c, const struct apply_files *files, const char *marks, struct err *err);
 
 /* Appends the destruction of the units without a service to those of a request. */
 void compose_add_orphans(const struct compose *c, json_t *units);

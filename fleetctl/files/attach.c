@@ -75,3 +75,31 @@ int files_read_unit(struct ctl *ctl, const char *path, const char *name, const s
         r = attach(ctl, *ret, name, err);
     return r == 0 ? local_file_check(*ret, name, err) : r;
 }
+
+int files_build_unit(struct ctl *ctl, const char *name, const struct strlist *links, enum builds_mode mode,
+                     const char *as, struct local_file **unit, struct err *err)
+{
+    _cleanup_(local_file_freep) struct local_file *built = NULL;
+    int r;
+
+    if ((*unit)->orders.count == 0)
+        return 0;
+    r = builds_fill(ctl, *unit, mode, as, err);
+    if (r == 0)
+        r = files_read_unit(ctl, (*unit)->path, name, links, &built, err);
+    if (r < 0)
+        return r;
+    if (built->orders.count > 0)
+        return err_set(err, -EINVAL, "it has changed during the build: repeat the command");
+    local_file_free(*unit);
+    *unit = TAKE_PTR(built);
+    return 0;
+}
+
+int files_read_and_build(struct ctl *ctl, const char *path, const char *name, enum builds_mode mode,
+                         struct local_file **ret, struct err *err)
+{
+    const int r = files_read_unit(ctl, path, name, NULL, ret, err);
+
+    return r < 0 ? r : files_build_unit(ctl, name, NULL, mode, NULL, ret, err);
+}

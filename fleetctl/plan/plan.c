@@ -92,9 +92,10 @@ static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_r
 {
     struct err err = {0};
     json_int_t level = 0;
-    const int code = apply_request_read(request, ctl, args);
-    int r;
+    int r, code = apply_request_read(request, ctl, args);
 
+    if (code == CTL_EXIT_DONE)
+        code = apply_request_build(request, BUILDS_ALL);
     if (code != CTL_EXIT_DONE)
         return code;
     r = apply_request_read_level(ctl, &level, &err);

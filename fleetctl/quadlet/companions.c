@@ -134,7 +134,7 @@ static int add_pod_file(const struct reader *rd, struct local_file *local)
     int r = add_named(rd, local->file);
 
     if (r == 0)
-        r = builds_resolve(rd->ctl, local, service, rd->err);
+        r = builds_order(rd->ctl, local, service, &rd->unit->orders, rd->err);
     if (r == 0)
         r = local_tree_read(local->path, local->file, &rd->ctl->read_meter, NULL, local->image, &local->tree,
                             rd->err);
@@ -206,7 +206,7 @@ int companions_read(struct local_file *unit, const char *name, struct ctl *ctl, 
     if (r == 0)
         r = add_named(&rd, unit->file);
     if (r == 0)
-        r = builds_resolve(ctl, unit, name, err);
+        r = builds_order(ctl, unit, name, &unit->orders, err);
     if (r == 0)
         r = pods_find_files(unit, &pod, err);
     return r == 0 && pod.count > 0 ? add_pod(&rd, &pod) : r;

@@ -9,6 +9,6 @@
 #include "fleetctl/ctl.h"
 
 /* Completes the unit's file to its stored form, and adds file name -> text to 'texts'. 'name' is the unit's.
- * Builds images by builds_resolve(). Does nothing for other units. Fails with a text. */
+ * Orders images by builds_order(). Does nothing for other units. Fails with a text. */
 int companions_read(struct local_file *unit, const char *name, struct ctl *ctl, json_t *texts,
                     struct err *err);

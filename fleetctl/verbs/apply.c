@@ -85,6 +85,8 @@ static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_
     json_int_t level = 0;
     int r, code = apply_request_read(request, ctl, args);
 
+    if (code == CTL_EXIT_DONE)
+        code = apply_request_build(request, BUILDS_ALL);
     if (code != CTL_EXIT_DONE)
         return code;
     /* Scripts of earlier versions must keep working, and --as is newer than they are. */

@@ -109,7 +109,8 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
 
     if (ctl->options.revisions.count > 0)
         return diff_revisions(ctl, args);
-    if (apply_request_read(&request, ctl, args) != CTL_EXIT_DONE)
+    if (apply_request_read(&request, ctl, args) != CTL_EXIT_DONE ||
+        apply_request_build(&request, BUILDS_ALL) != CTL_EXIT_DONE)
         return DIFF_FAILED;
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)

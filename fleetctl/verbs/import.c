@@ -367,6 +367,8 @@ int verb_import(struct ctl *ctl, const struct strlist *args)
         import.sources[import.count++] = (struct source){.volume = volume, .path = path ?: volume};
     }
     r = apply_request_read(&import.request, ctl, &directory);
+    if (r == CTL_EXIT_DONE)
+        r = apply_request_build(&import.request, BUILDS_ALL);
     if (r != CTL_EXIT_DONE)
         return r;
     return (ctl->options.prepare ? prepare : copy)(&import, args->items[0]);

@@ -92,10 +92,9 @@ static void compare_file(struct restart *m, const char *path, const json_t *unit
     _cleanup_(freep) char *template_path = local_names_template_path(path);
     _cleanup_(local_file_freep) struct local_file *source = NULL;
 
-    builds_set_mode(m->ctl, BUILDS_CHECK);
-    if (files_read_unit(m->ctl, path, name, NULL, &source, NULL) == -ENOENT && source == NULL &&
+    if (files_read_and_build(m->ctl, path, name, BUILDS_CHECK, &source, NULL) == -ENOENT && source == NULL &&
         template_path != NULL)
-        files_read_unit(m->ctl, template_path, name, NULL, &source, NULL);
+        files_read_and_build(m->ctl, template_path, name, BUILDS_CHECK, &source, NULL);
     if (source == NULL || cluster_units_has_hash(unit, source->hash) ||
         strlist_has(&m->changed, source->path))
         return;

@@ -36,8 +36,9 @@ static int read_and_probe(struct apply_request *request, struct ctl *ctl, const 
         ctl->options.request_timeout_ms = PROBE_MS;
     ctl_api_new(&ctl->options, &ctl->api, NULL);
     ctl->read_meter.limit = UINT64_MAX; /* The exit status does not depend on the cluster. */
-    builds_set_mode(ctl, BUILDS_CHECK);
     code = apply_request_read(request, ctl, args);
+    if (code == CTL_EXIT_DONE)
+        code = apply_request_build(request, BUILDS_CHECK);
     *ret_level = code == CTL_EXIT_DONE ? probe_cluster(ctl) : APPLY_LEVEL_UNKNOWN;
     ctl->options.request_timeout_ms = timeout_ms;
     return code;

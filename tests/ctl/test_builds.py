@@ -65,6 +65,17 @@ def test_what_cannot_be_built_is_refused_before_the_builder_runs(b: Bench) -> No
     refused(b, "require fleet 3.2.0")
 
 
+def test_no_program_runs_before_all_files_are_read(b: Bench) -> None:
+    for name, text in {"worker.service": "[Service]\nExecStart=/bin/true\n[X-Fleet]\nReplicas=many\n",
+                       "web.container": CONTAINER + "[X-Fleet]\nUpdateWatchSec=soon\n"}.items():
+        given(b, {"web.container": CONTAINER, "web.build": BUILD, name: text, ".git/config": "[core]\n",
+                  "bin/git": "#!/bin/sh\n: >git-has-run\n"})
+        os.chmod(f"{b.folder}/d/bin/git", 0o755)
+        env = {"FLEETCTL_BUILDER": "d/bin/podman", "PATH": f"{b.folder}/d/bin:{os.environ['PATH']}"}
+        said = b.expect(["apply", "d"], 1, "", [f"d/{name}: "], env=env)[2]
+        assert "<build>" not in said and not os.path.exists(f"{b.folder}/git-has-run"), said
+
+
 def test_the_platform_is_that_of_the_machines_that_fit(b: Bench) -> None:
     for placement, build, part in [("", "", "with amd64 and with arm64"), ("MachineID=node0", "", "<--platform=linux/amd64>"),
                                    ("MachineMetadata=arch=arm64", "", "<--platform=linux/arm64>"),

@@ -45,6 +45,8 @@ static int read_folder(struct apply_files *files, const char *path)
 
     strlist_add(&args, path);
     r = apply_files_read(files, &ctl, &args);
+    if (r == 0)
+        r = apply_files_build(files, BUILDS_CHECK);
     ctl_done(&ctl);
     strlist_done(&args);
     return r;

@@ -15,10 +15,10 @@
 
 #include "fleetctl/addons/directory.h"
 #include "fleetctl/builds/builds.h"
+#include "fleetctl/changes/checkout.h"
 #include "fleetctl/compose/guards/guards.h"
 #include "fleetctl/compose/programs.h"
 #include "fleetctl/compose/source.h"
-#include "fleetctl/compose/survey.h"
 #include "fleetctl/quadlet/compose_record.h"
 #include "protocol/base64.h"
 
@@ -413,13 +413,15 @@ static bool survey(struct command *command, const struct compose_cluster *cluste
     const char *const paths[] = {path, "more.yaml"};
     const struct strlist args = {.items = (char **)paths, .count = has_more ? 2 : 1};
 
-    builds_set_mode(&command->ctl, BUILDS_CHECK);
     command->compose = compose_new(&command->ctl, cluster);
     if (compose_read(command->compose, &command->files, &args) < 0) {
         assert_true(command->compose->is_refused);
         return false;
     }
-    compose_survey(command->compose);
+    assert_int_equal(apply_files_build(&command->files, BUILDS_CHECK), 0);
+    compose_compare(
+        command->compose, &command->files,
+        project_keep(&command->compose->project, checkout_marks(command->files.real_paths.items[0])), NULL);
     assert_int_equal(command->compose->result, 0);
     return true;
 }
