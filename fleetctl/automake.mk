@@ -29,7 +29,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/guards/settings.c \
 	fleetctl/compose/guards/writers.c \
 	fleetctl/compose/keep.c fleetctl/compose/keep.h \
-	fleetctl/compose/messages.c fleetctl/compose/messages.h \
+	fleetctl/compose/notation.c fleetctl/compose/notation.h \
+	fleetctl/compose/places.c fleetctl/compose/places.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \
@@ -131,15 +132,18 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/quadlet/volume_files.c fleetctl/quadlet/volume_files.h \
 	fleetctl/program.c fleetctl/program.h \
 	fleetctl/revisions.c fleetctl/revisions.h \
+	fleetctl/sources.c fleetctl/sources.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
 	fleetctl/changes/apply_as.c fleetctl/changes/apply_as.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \
 	fleetctl/changes/apply_outcome.c fleetctl/changes/apply_outcome.h \
 	fleetctl/changes/apply_report.c fleetctl/changes/apply_report.h \
 	fleetctl/changes/apply_request.c fleetctl/changes/apply_request.h \
+	fleetctl/changes/apply_source.c fleetctl/changes/apply_source.h \
 	fleetctl/changes/change.c fleetctl/changes/change.h \
 	fleetctl/changes/checkout.c fleetctl/changes/checkout.h \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
+	fleetctl/changes/directory_source.c fleetctl/changes/directory_source.h \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
 	fleetctl/changes/findings.c fleetctl/changes/findings.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \

@@ -41,7 +41,7 @@ struct apply_reader {
     json_t *paths;            /* Unit name -> the path of its file. */
     json_t *aliases;          /* Directory, with a slash or "" -> unit_directory_aliases(). */
     json_t *used;             /* The real paths of the directories that were read. */
-    json_t *said;             /* For local_file_warn(). */
+    json_t *said;             /* For apply_source_print_warnings(). */
     struct strlist others;    /* The paths of the entries that are no unit files. */
     struct strlist arguments; /* For each directory: its path. */
     struct apply_as as;
@@ -75,9 +75,19 @@ static bool has_too_many(const struct apply_files *files)
     return files->prunes && files->count > CHANGE_UNITS_MAX;
 }
 
-static void leave_out(const char *path, const char *why)
+/* The caller owns the text. */
+static char *locate(const struct apply_reader *rd, const char *path)
 {
-    print_warning("%s: ignored: %s", path, why);
+    struct apply_source *source = rd->files->source;
+
+    return source->type->locate(source, path, NULL, 0);
+}
+
+static void leave_out(const struct apply_reader *rd, const char *path, const char *why)
+{
+    _cleanup_(freep) char *place = locate(rd, path);
+
+    print_warning("%s: ignored: %s", place, why);
 }
 
 static void mark_used(struct apply_reader *rd, const char *path)
@@ -134,21 +144,22 @@ static void find_links(struct apply_reader *rd, const char *path, const char *na
         strlist_add(ret, json_string_value(link));
 }
 
-static int name_unit(const struct local_file *unit, int r, struct err *err)
+static int name_unit(const struct apply_reader *rd, const struct local_file *unit, int r, struct err *err)
 {
-    _cleanup_(freep) char *found = overlay_find(unit->path);
+    _cleanup_(freep) char *found = overlay_find(unit->path), *place = locate(rd, found);
 
-    return err_prefix(err, r, "%s%s", found, unit->parts.count > 0 ? " with its drop-ins" : "");
+    return err_prefix(err, r, "%s%s", place, unit->parts.count > 0 ? " with its drop-ins" : "");
 }
 
 static int read_unit(struct apply_reader *rd, const char *path, struct apply_file *file, struct err *err)
 {
-    _cleanup_(freep) char *found = overlay_find(path);
+    _cleanup_(freep) char *found = overlay_find(path), *place = locate(rd, found);
     int r = unit_name_check(file->name, err);
 
     if (r == 0) {
         find_links(rd, path, file->name, &file->links);
-        r = files_read_unit(rd->ctl, path, file->name, &file->links, &file->local, err);
+        r = files_read_unit(rd->ctl, path, file->name, &file->links, rd->files->source->type->notation,
+                            &file->local, err);
     }
     if (file->local == NULL && r == -ENOENT) {
         _cleanup_(freep) char *misnamed = local_file_misnamed(path);
@@ -156,13 +167,13 @@ static int read_unit(struct apply_reader *rd, const char *path, struct apply_fil
         return err_set(err, r, "%s: %s%s", path, strerror(ENOENT), misnamed);
     }
     if (file->local == NULL)
-        return err_prefix(err, r, "%s", found);
+        return err_prefix(err, r, "%s", place);
     for (size_t i = 0; i < file->local->directories.count; i++)
         mark_used(rd, file->local->directories.items[i]);
     mark_files_used(rd, &file->local->tree);
     for (size_t i = 0; i < file->local->companion_paths.count; i++)
         mark_used(rd, file->local->companion_paths.items[i]);
-    return r < 0 ? name_unit(file->local, r, err) : 0;
+    return r < 0 ? name_unit(rd, file->local, r, err) : 0;
 }
 
 static int add_unit(struct apply_reader *rd, const char *path, const char *name, int directory,
@@ -182,7 +193,7 @@ static int add_unit(struct apply_reader *rd, const char *path, const char *name,
     if (r < 0)
         return r;
     if (other != NULL) {
-        local_file_warn(file.local, path, name, rd->said);
+        apply_source_warn_of_slips(files->source, path, file.local, name, rd->said);
         return 0;
     }
     file.start.is_implicit = unit_name_is_instance(name) && unit_name_is_template(local_file_name(path));
@@ -269,7 +280,7 @@ static int add_instance(struct apply_reader *rd, const char *path, int directory
     unit_template = local_names_unit(file);
     if (!is_replica(file, unit_template, unit))
         return add_unit(rd, file, unit, directory, err);
-    leave_out(path, "all replicas have the unit file of their template: use %i there");
+    leave_out(rd, path, "all replicas have the unit file of their template: use %i there");
     mark_used(rd, path);
     return 0;
 }
@@ -289,13 +300,15 @@ static int add_entry(struct apply_reader *rd, const char *path, int directory, s
     /* A failed download or a full disk must not destroy a unit. */
     if (rd->files->prunes && S_ISREG(st.st_mode))
         return err_set(err, -EINVAL, "%s is empty: to prune its unit, remove the file", found);
-    leave_out(found, S_ISREG(st.st_mode) ? "it is masked (an empty file)" : "it is masked");
+    leave_out(rd, found, S_ISREG(st.st_mode) ? "it is masked (an empty file)" : "it is masked");
     return 0;
 }
 
-static int refuse_directory(const char *path, struct err *err)
+static int refuse_directory(const struct apply_reader *rd, const char *path, struct err *err)
 {
-    return err_set(err, -EINVAL, "%s: nothing was changed", path);
+    _cleanup_(freep) char *place = locate(rd, path);
+
+    return err_set(err, -EINVAL, "%s: nothing was changed", place);
 }
 
 static int add_directory(struct apply_reader *rd, const char *path, struct err *err)
@@ -326,7 +339,7 @@ static int add_directory(struct apply_reader *rd, const char *path, struct err *
         has_units = has_units || (unit_directory_is_unit(entry) && !dropin_files_is_masked(entry));
     }
     if (failed)
-        return refuse_directory(path, err);
+        return refuse_directory(rd, path, err);
     for (size_t i = 0; i < names.count && !has_units; i++)
         if (quadlet_kind_of(names.items[i]) == QUADLET_NONE && local_names_check(names.items[i], err) < 0)
             return err_prefix(err, -EINVAL, "%s has no unit files, only %s", path, names.items[i]);
@@ -430,8 +443,9 @@ static char *neighbour_name(const struct apply_file *file)
 }
 
 /* A timer and its service are compared once, with the timer, if both are among the files. 'given': the
- * neighbour among them; NULL: none. 'said' is as for local_file_warn(). */
-static void warn_of_jobs(const struct apply_file *file, const struct apply_file *given, json_t *said)
+ * neighbour among them; NULL: none. */
+static void warn_of_jobs(const struct apply_reader *rd, const struct apply_file *file,
+                         const struct apply_file *given)
 {
     _cleanup_(freep) char *other_name = neighbour_name(file);
     _cleanup_(local_file_freep) struct local_file *read =
@@ -447,7 +461,7 @@ static void warn_of_jobs(const struct apply_file *file, const struct apply_file 
     if (given != NULL && str_has_suffix(file->name, ".timer"))
         around.other = given->local->file;
     job_warnings_find(file->local->file, file->name, &around, &warnings);
-    local_file_print_warnings(file->local, &warnings, file->local->path, said);
+    apply_source_print_warnings(rd->files->source, file->local->path, file->local, &warnings, rd->said);
     unit_warnings_done(&warnings);
 }
 
@@ -460,14 +474,14 @@ static void warn(const struct apply_reader *rd)
         _cleanup_(freep) char *why = may_be_used ? NULL : unit_directory_why_unused(path);
 
         if (why != NULL)
-            leave_out(path, why);
+            leave_out(rd, path, why);
     }
     for (size_t i = 0; i < rd->files->count; i++) {
         const struct apply_file *file = &rd->files->items[i];
         _cleanup_(freep) char *other = neighbour_name(file);
 
-        local_file_warn(file->local, file->local->path, file->name, rd->said);
-        warn_of_jobs(file, other != NULL ? apply_files_find(rd->files, other) : NULL, rd->said);
+        apply_source_warn_of_slips(rd->files->source, file->local->path, file->local, file->name, rd->said);
+        warn_of_jobs(rd, file, other != NULL ? apply_files_find(rd->files, other) : NULL);
     }
 }
 
@@ -490,11 +504,13 @@ static int finish(struct apply_files *files)
     return r;
 }
 
-int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args)
+int apply_files_read(struct apply_files *files, struct apply_source *source, const struct strlist *args)
 {
+    struct ctl *ctl = source->ctl;
     struct apply_reader *rd = files->reader = NEW0(struct apply_reader);
     struct err why = {0};
 
+    files->source = source;
     *rd = (struct apply_reader){.files = files,
                                 .ctl = ctl,
                                 .paths = json_object(),
@@ -538,10 +554,10 @@ static void build_units(struct apply_reader *rd, enum builds_mode mode)
             files_build_unit(rd->ctl, file->name, &file->links, mode, files->as, &file->local, &err);
 
         if (r < 0)
-            report(rd, name_unit(file->local, r, &err), &err);
+            report(rd, name_unit(rd, file->local, r, &err), &err);
         has_failed |= r < 0;
         if (has_failed && is_last && file->directory >= 0)
-            report(rd, refuse_directory(rd->arguments.items[file->directory], &err), &err);
+            report(rd, refuse_directory(rd, rd->arguments.items[file->directory], &err), &err);
         has_failed &= !is_last;
     }
 }
@@ -569,7 +585,7 @@ void apply_files_place(struct apply_files *files, bool may_add)
 
         local_file_update_hash(file->local);
         if (file->start.problem != NULL)
-            print_warning("%s: %s", file->local->path, file->start.problem);
+            apply_source_warn(files->source, file->local, "%s", file->start.problem);
     }
 }
 

@@ -5,7 +5,7 @@
 
 #include "base/str.h"
 #include "fleetctl/builds/builds.h"
-#include "fleetctl/changes/local_files.h"
+#include "fleetctl/changes/apply_source.h"
 #include "fleetctl/ctl.h"
 #include "units/directory/starts.h"
 
@@ -18,10 +18,11 @@ struct apply_file {
 };
 
 struct apply_files {
-    bool may_repeat;          /* Set by the caller: a second file for a unit is checked, and is no error. */
-    bool prunes;              /* Set by the caller: the unit of a file that is left out would be destroyed. */
-    const char *as;           /* Set by the caller: the name of --as, if the units are to get it. */
-    struct apply_file *items; /* By name, once they are built. */
+    bool may_repeat; /* Set by the caller: a second file for a unit is checked, and is no error. */
+    bool prunes;     /* Set by the caller: the unit of a file that is left out would be destroyed. */
+    const char *as;  /* Set by the caller: the name of --as, if the units are to get it. */
+    struct apply_source *source; /* Borrowed. */
+    struct apply_file *items;    /* By name, once they are built. */
     size_t count, capacity;
     struct strlist directories; /* The names of the directories among the arguments. */
     struct strlist origins;     /* For each directory: "HOST:PATH". */
@@ -34,7 +35,7 @@ struct apply_files {
 /* Reads and checks all files, and starts no program. Prints every error, and returns -EINVAL if there are
  * any. With 'prunes', returns -E2BIG without a message as soon as there are more units than one request
  * takes. */
-int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args);
+int apply_files_read(struct apply_files *files, struct apply_source *source, const struct strlist *args);
 
 /* Makes the units as the cluster is to get them: with their images, and with the names of 'as'. Warns about
  * mistakes in the files, and about everything in a directory that looks like a unit or a part of one and is

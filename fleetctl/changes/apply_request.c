@@ -12,8 +12,6 @@
 #include "fleetctl/changes/checkout.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/missing_needs.h"
-#include "fleetctl/compose/credentials.h"
-#include "fleetctl/compose/source.h"
 #include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
@@ -28,12 +26,11 @@
  * stopped units. */
 #define LEVEL_ROLLOUTS 4
 /* Below this one, a unit that an earlier "apply" has launched stays so, and would run on each new machine. */
-#define LEVEL_EVENTS  8
-#define LEVEL_AS      12
-#define LEVEL_ADDONS  13
-#define LEVEL_COMPOSE 14
+#define LEVEL_EVENTS 8
+#define LEVEL_AS     12
+#define LEVEL_ADDONS 13
 
-/* ---- building ---- */
+/* ---- reading and building ---- */
 
 /* The members of the request besides the units. */
 static int read_options(const struct ctl_options *o, json_t *more)
@@ -48,8 +45,6 @@ static int read_options(const struct ctl_options *o, json_t *more)
         json_object_set_new(more, "allowSharing", json_true());
     if (o->no_block && !terminal_has_person())
         json_object_set_new(more, "expectMachines", json_true());
-    if (o->prune)
-        json_object_set_new(more, "prune", json_true());
     if (o->if_unchanged == NULL)
         return 0;
     if (parse_uint64(o->if_unchanged, 0, UINT64_MAX, &index) < 0) {
@@ -96,33 +91,25 @@ static int refuse_prune(struct err *err)
                    CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
 }
 
-static bool is_offline(const struct apply_request *request, struct ctl *ctl)
+int apply_request_read(struct apply_request *request, struct apply_source *source, const struct strlist *args)
 {
-    return ctl->api == NULL ||
-           (request->files.may_repeat && ctl_api_call(ctl->api, "GET", "level", NULL, 0, NULL, NULL) < 0);
-}
+    const struct ctl_options *options = &source->ctl->options;
 
-int apply_request_read(struct apply_request *request, struct ctl *ctl, const struct strlist *args)
-{
-    struct err err = {0};
-    int r;
-
+    request->source = source;
     request->change.more = json_object();
     request->change.replies = json_array();
     request->warned = json_object();
-    if (read_options(&ctl->options, request->change.more) < 0)
+    if (read_options(options, request->change.more) < 0)
         return CTL_EXIT_USAGE;
-    request->files.prunes = ctl->options.prune;
-    if (compose_is_named(args)) {
-        json_object_del(request->change.more, "prune"); /* The request names the units to destroy. */
-        request->compose = compose_new(ctl, is_offline(request, ctl) ? NULL : &compose_cluster_api);
-        r = compose_read(request->compose, &request->files, args);
-    } else if (ctl->options.regenerate || ctl->options.update_credentials) {
-        return ctl_usage("--regenerate and --update-credentials need a Compose file");
-    } else {
-        request->files.as = ctl->options.as;
-        r = apply_files_read(&request->files, ctl, args);
-    }
+    request->files.prunes = options->prune;
+    return source->type->read(source, request, args);
+}
+
+int apply_request_read_files(struct apply_request *request, const struct strlist *paths)
+{
+    struct err err = {0};
+    const int r = apply_files_read(&request->files, request->source, paths);
+
     if (r == -E2BIG)
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
     return r < 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
@@ -133,16 +120,25 @@ int apply_request_build(struct apply_request *request, enum builds_mode mode)
     return apply_files_build(&request->files, mode) < 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }
 
+int apply_request_load(struct apply_request *request, struct apply_source *source, const struct strlist *args)
+{
+    const int code = apply_request_read(request, source, args);
+
+    return code == CTL_EXIT_DONE ? apply_request_build(request, BUILDS_ALL) : code;
+}
+
 void apply_request_done(struct apply_request *request)
 {
     apply_files_done(&request->files);
-    compose_free(request->compose);
+    apply_source_free(request->source);
     strlist_done(&request->repositories);
     json_decref(request->units);
     json_decref(request->warned);
     json_decref(request->change.more);
     json_decref(request->change.replies);
 }
+
+/* ---- comparing ---- */
 
 int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err)
 {
@@ -198,27 +194,14 @@ static void warn_of_separation(const struct apply_files *files)
     neighbours_warn(files, &graph);
 }
 
-/* The --force that takes units over, or starts a second project, overrules none of the cluster's checks of
- * data. */
-static void complete_for_compose(struct apply_request *request)
+int apply_request_compare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err)
 {
-    compose_add_orphans(request->compose, request->units);
-    request->is_strict |= edit_takes_over(&request->compose->edit);
-    if (name_map_count(&request->compose->edit.twins) > 0)
-        json_object_del(request->change.more, "allowSharing");
-}
-
-int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err)
-{
+    struct apply_source *source = request->source;
     int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
 
     name_applications(request);
-    if (r == 0 && request->compose != NULL)
-        r = level >= LEVEL_COMPOSE || level == APPLY_LEVEL_UNKNOWN
-                ? compose_compare(request->compose, &request->files, request->repositories.items[0], err)
-                : err_set(err, -EPROTO,
-                          "a Compose file requires fleet 3.2.0 or newer on all machines (fleetctl "
-                          "list-machines shows the older ones)");
+    if (r == 0)
+        r = source->type->compare(source, request, level, err);
     if (r == 0 && ctl->options.pull)
         r = pull_images(&request->files, ctl, err);
     else if (r == 0 && level != APPLY_LEVEL_UNKNOWN)
@@ -226,11 +209,10 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
     apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
     warn_of_separation(&request->files);
     request->change.units = request->units = make_units(&request->files);
-    if (request->compose != NULL)
-        complete_for_compose(request);
+    source->type->complete(source, request);
     request->is_whole = change_fits(request->units);
     if (r < 0)
-        return r;
+        return apply_source_place_refusal(source, r, err);
     if (ctl->options.prune && !request->is_whole)
         return refuse_prune(err);
     if (ctl->options.as != NULL && level < LEVEL_AS)
@@ -252,8 +234,7 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 
 json_t *apply_request_trial_units(const struct apply_request *request)
 {
-    return request->compose != NULL ? compose_credentials_omit(request->compose, request->units)
-                                    : json_deep_copy(request->units);
+    return request->source->type->trial_units(request->source, request->units);
 }
 
 void apply_request_print_warnings(struct apply_request *request, const json_t *replies)
@@ -261,8 +242,8 @@ void apply_request_print_warnings(struct apply_request *request, const json_t *r
     JSON_FOREACH (unit, replies)
         JSON_FOREACH (warning, json_object_get(unit, "warnings")) {
             const char *text = json_string_value(warning);
-            _cleanup_(freep) char *line =
-                text != NULL ? xasprintf("%s: %s", ctl_api_text(unit, "name"), text) : NULL;
+            const char *place = apply_source_cite(request->source, ctl_api_text(unit, "name"));
+            _cleanup_(freep) char *line = text != NULL ? xasprintf("%s: %s", place, text) : NULL;
 
             if (line == NULL || json_object_get(request->warned, line) != NULL)
                 continue;
@@ -279,10 +260,9 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
     const char *or_force = ctl->options.force ? "" : ", or use --force";
 
     JSON_FOREACH (unit, replies) {
-        const bool is_taken = ctl_api_flag(unit, "taken") &&
-                              (request->compose == NULL || !edit_takes_over(&request->compose->edit)),
+        const bool is_taken = ctl_api_flag(unit, "taken") && !request->may_take_units,
                    misses_data = ctl_api_flag(unit, "missesData") &&
-                                 (request->compose != NULL || terminal_has_person());
+                                 (request->source->type->is_strict || terminal_has_person());
 
         if (!is_taken && !misses_data && !ctl_api_flag(unit, "lacksServiceNetwork"))
             continue;
@@ -306,29 +286,36 @@ static int check_taken(struct apply_request *request, const struct ctl *ctl, con
     return 0;
 }
 
-/* Sends the one dry run that precedes a change, if anything needs its response. Announces the units that
- * --prune is about to destroy, and adds them to 'pruned'. 'warns': prints the cluster's warnings, too. */
-static int try_first(struct apply_request *request, struct ctl *ctl, bool warns, json_t *pruned,
-                     struct err *err)
+/* Like change_send(). The leader's text stays as it is, behind the place of its unit. */
+static int send_change(struct apply_request *request, struct ctl *ctl, struct change_request *change,
+                       struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *replies = json_array(), *units = apply_request_trial_units(request);
+    const int r = change_send(ctl->api, change, err);
+
+    if (r < 0 && request->if_refused != NULL && !ctl_api_is_unanswered(r))
+        print_error("%s", request->if_refused);
+    return apply_source_place_refusal(request->source, r, err);
+}
+
+/* Sends the one dry run that precedes a change, if anything needs its response, and adds that to 'replies'.
+ * Announces the units that --prune is about to destroy, and adds them to 'pruned'. 'warns': prints the
+ * cluster's warnings, too. */
+static int try_first(struct apply_request *request, struct ctl *ctl, bool warns, json_t *replies,
+                     json_t *pruned, struct err *err)
+{
+    const struct apply_source_type *type = request->source->type;
+    const bool is_checked = request->is_strict || type->is_strict;
+    _cleanup_(json_decrefp) json_t *units = apply_request_trial_units(request);
     struct change_request dry = {
         .units = units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const int r = request->is_strict || request->compose != NULL || ctl->options.prune || warns
-                      ? change_send(ctl->api, &dry, err)
-                      : 0;
+    const int r = is_checked || ctl->options.prune || warns ? send_change(request, ctl, &dry, err) : 0;
     const int refusal = request->is_strict ? check_taken(request, ctl, replies, err) : 0;
 
     if (refusal < 0)
         return refusal;
     JSON_FOREACH (unit, replies)
-        if (request->compose != NULL && !streq(ctl_api_text(unit, "action"), "unchanged"))
-            name_set_add(&request->compose->released, ctl_api_text(unit, "name"));
-    JSON_FOREACH (unit, replies)
         if (ctl_api_flag(unit, "destroyed")) {
-            print_line("Pruning unit %s: its %s", ctl_api_text(unit, "name"),
-                       request->compose != NULL ? "service is gone or has another unit"
-                                                : "file is no longer in the directory");
+            print_line("Pruning unit %s: %s", ctl_api_text(unit, "name"), type->why_pruned);
             json_array_append(pruned, unit);
         }
     fflush(stdout);
@@ -394,39 +381,38 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
 {
     const struct apply_files *files = &request->files;
     _cleanup_(freep) const struct local_file **units = xcalloc(files->count, sizeof(struct local_file *));
-    _cleanup_(json_decrefp) json_t *pruned = json_array(),
+    _cleanup_(json_decrefp) json_t *tried = json_array(), *pruned = json_array(),
                                    *trial = dry_run ? apply_request_trial_units(request) : NULL;
-    struct files_to_send sent = {.ctl = ctl, .units = units, .count = files->count};
+    _cleanup_(strlist_done) struct strlist places = {0};
+    struct files_to_send sent = {.ctl = ctl, .units = units, .count = files->count, .places = &places};
     int r = check_aliases(files, ctl, err);
 
-    for (size_t i = 0; i < files->count; i++)
+    for (size_t i = 0; i < files->count; i++) {
         units[i] = files->items[i].local;
+        strlist_take(&places, request->source->type->locate(request->source, units[i]->path, units[i], 0));
+    }
     /* Only the cluster knows whether a stored unit provides a need. */
     if (r == 0 && !dry_run)
-        r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count),
+        r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count), tried,
                       pruned, err);
     if (r == 0 && !dry_run)
         probe_present_urls(files, ctl, pruned);
     if (r == 0)
         r = files_upload(&sent, dry_run, err);
-    if (r == 0 && !dry_run && request->compose != NULL) {
-        /* The dry run has checked the version, before the restarts for credentials. */
-        if (name_set_count(&request->compose->changed) > 0)
-            json_object_del(request->change.more, "ifVersion");
-        r = compose_credentials_store(request->compose, err);
-    }
+    if (r == 0 && !dry_run)
+        r = request->source->type->store(request->source, request, tried, err);
     if (r < 0)
         return r;
     request->change.dry_run = request->change.previews = dry_run;
     request->change.files = &sent;
     request->change.units = trial ?: request->units;
-    r = change_send(ctl->api, &request->change, err);
+    r = send_change(request, ctl, &request->change, err);
     request->change.files = NULL;
     request->change.units = request->units;
     apply_request_print_warnings(request, request->change.replies);
     warn_of_single_files(request);
     /* A new leader that responds for the lost one does not know what the request has pruned. */
-    if (request->compose == NULL &&
+    if (ctl_api_flag(request->change.more, "prune") &&
         json_array_size(request->change.replies) == json_array_size(request->units))
         json_array_extend(request->change.replies, pruned);
     return r == 0 && dry_run && request->is_strict ? check_taken(request, ctl, request->change.replies, err)
@@ -457,7 +443,7 @@ int apply_request_check_for_install(struct apply_request *request, struct ctl *c
     if (r == 0 && change_send(ctl->api, &dry, &(struct err){0}) < 0) {
         JSON_FOREACH (unit, units)
             remove_programs(json_object_get(unit, "options"));
-        r = change_send(ctl->api, &dry, err);
+        r = send_change(request, ctl, &dry, err);
         if (r == 0 && ctl->options.dry_run)
             json_object_set_new(request->change.more, "allowSharing", json_true()); /* As --force does. */
     }
@@ -495,7 +481,7 @@ bool apply_request_print_unplaced(const struct apply_request *request, const jso
 void apply_request_preview(struct apply_request *request, struct ctl *ctl, json_int_t level)
 {
     struct err err = {0};
-    int r = apply_request_prepare(request, ctl, level, &err);
+    int r = apply_request_compare(request, ctl, level, &err);
 
     if (r == -EPROTO || ctl->stale)
         return;

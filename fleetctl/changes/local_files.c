@@ -17,7 +17,6 @@
 #include "base/str.h"
 #include "fleetctl/files/local_tree.h"
 #include "fleetctl/files/overlay.h"
-#include "fleetctl/output/output.h"
 #include "units/check.h"
 #include "units/quadlet/names.h"
 #include "units/reading.h"
@@ -182,33 +181,6 @@ int local_file_read(const char *path, const char *unit_path, struct local_file *
     local_file_update_hash(s);
     *ret = TAKE_PTR(s);
     return 0;
-}
-
-void local_file_print_warnings(const struct local_file *s, const struct unit_warnings *warnings,
-                               const char *subject, json_t *said)
-{
-    for (size_t i = 0; i < warnings->count; i++) {
-        struct unit_warning warning = warnings->items[i];
-        const size_t part = warning.line / LOCAL_FILE_PART_LINES;
-        _cleanup_(freep) char *text = NULL, *line = NULL;
-
-        warning.line %= LOCAL_FILE_PART_LINES;
-        text = unit_warning_text(&warning);
-        line = xasprintf("%s: %s", part > 0 ? s->parts.items[part - 1] : subject, text);
-        if (json_object_get(said, line) == NULL)
-            print_warning("%s", line);
-        json_object_set_new_nocheck(said, line, json_true());
-    }
-}
-
-void local_file_warn(const struct local_file *s, const char *subject, const char *name, json_t *said)
-{
-    struct unit_warnings warnings = {0};
-
-    local_file_print_warnings(s, &s->notes, subject, said);
-    unit_warnings_find(s->file, name, &warnings);
-    local_file_print_warnings(s, &warnings, subject, said);
-    unit_warnings_done(&warnings);
 }
 
 const char *local_file_name(const char *path)

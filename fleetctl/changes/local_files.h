@@ -43,15 +43,6 @@ void local_file_update_hash(struct local_file *s);
  * JSON can carry the text. */
 int local_file_check(const struct local_file *s, const char *name, struct err *err);
 
-/* Warns on standard error about options that most likely do not mean what their author wants
- * (units/warnings.h). Each line begins with 'subject', or with the path of a drop-in; 'name' is the unit's.
- * The object 'said' remembers the lines, so that a drop-in of many units is reported once. */
-void local_file_warn(const struct local_file *s, const char *subject, const char *name, json_t *said);
-
-/* Prints other warnings about the file in the same way. */
-void local_file_print_warnings(const struct local_file *s, const struct unit_warnings *warnings,
-                               const char *subject, json_t *said);
-
 /* Whether the file has Replicas=. */
 bool local_file_has_replicas(const struct local_file *s);
 

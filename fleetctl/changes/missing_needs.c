@@ -29,20 +29,22 @@ static void add_provided(const struct apply_file *file, json_t *provided)
     json_object_set_new(provided, file->name, json_boolean(r->job.run_once));
 }
 
-static bool check_needs(const char *unit, const struct strlist *needs, const json_t *provided, bool warns)
+static bool check_needs(struct apply_source *source, const char *unit, const struct strlist *needs,
+                        const json_t *provided, bool warns)
 {
+    const struct notation *notation = source->type->notation;
     bool good = true;
 
     for (size_t i = 0; i < needs->count; i++) {
         const json_t *provider = json_object_get(provided, needs->items[i]);
-        _cleanup_(freep) char *text = provider == NULL
-                                          ? service_missing_need_text(needs->items[i], "given unit file")
-                                          : service_not_a_job_text(needs->items[i]);
+        _cleanup_(freep) char *text =
+            provider == NULL ? service_spell_missing_need(notation, needs->items[i], "given unit file")
+                             : service_spell_not_a_job(notation, needs->items[i]);
 
         if (provider == NULL && warns)
-            print_warning("%s: %s", unit, text);
+            print_warning("%s: %s", apply_source_cite(source, unit), text);
         if (json_is_false(provider))
-            print_error("%s: %s", unit, text);
+            print_error("%s: %s", apply_source_cite(source, unit), text);
         good = good && !json_is_false(provider);
     }
     return good;
@@ -90,8 +92,8 @@ bool missing_needs_check(const struct apply_files *files, bool warns)
         _cleanup_(requirements_freep) struct requirements *r =
             requirements_new(file->local->file, file->name);
 
-        good = check_needs(file->name, &r->service.needs, provided, warns) && good;
-        good = check_needs(file->name, &r->service.jobs, provided, warns) && good;
+        good = check_needs(files->source, file->name, &r->service.needs, provided, warns) && good;
+        good = check_needs(files->source, file->name, &r->service.jobs, provided, warns) && good;
     }
     return good;
 }

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/builds/builds.h"
+#include "fleetctl/changes/directory_source.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/files/attach.h"
@@ -111,7 +112,7 @@ static int read_item(const struct unit_plan *c, struct unit_plan_item *item, str
     return item->local != NULL ? 0 : read_template(c->ctl, item, err);
 }
 
-static void warn_of_item(const struct unit_plan_item *item, json_t *said)
+static void warn_of_item(struct apply_source *files, const struct unit_plan_item *item, json_t *said)
 {
     const struct local_file *source = item->local != NULL ? item->local : item->local_template;
     const char *name = item->local != NULL ? item->name : item->template_name;
@@ -119,9 +120,19 @@ static void warn_of_item(const struct unit_plan_item *item, json_t *said)
                           *dropins = xasprintf("%s.d", item->path);
 
     if (source != NULL)
-        local_file_warn(source, subject, name, said);
+        apply_source_warn_of_slips(files, subject, source, name, said);
     else if (access(dropins, F_OK) == 0)
         print_warning("%s: ignored: the unit's file is not beside it", dropins);
+}
+
+static void warn_of_items(const struct unit_plan *c)
+{
+    struct apply_source *files = directory_source_new(c->ctl);
+    _cleanup_(json_decrefp) json_t *said = json_object();
+
+    for (size_t i = 0; i < c->count; i++)
+        warn_of_item(files, &c->items[i], said);
+    apply_source_free(files);
 }
 
 static const struct unit_plan_item *find_item(const struct unit_plan *c, const char *name)
@@ -208,7 +219,6 @@ static int complete_quadlets(struct unit_plan *c, const struct strlist *args, st
 
 int unit_plan_read(struct unit_plan *c, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *said = json_object();
     struct err why = {0};
     int result = 0;
 
@@ -225,8 +235,8 @@ int unit_plan_read(struct unit_plan *c, const struct strlist *args)
         ctl_fail(&why, -EINVAL, "Error creating units");
         result = -EINVAL;
     }
-    for (size_t i = 0; i < c->count && result == 0; i++)
-        warn_of_item(&c->items[i], said);
+    if (result == 0)
+        warn_of_items(c);
     return result;
 }
 

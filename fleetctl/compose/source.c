@@ -9,16 +9,23 @@
 #include "base/utf8.h"
 #include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/apply_as.h"
+#include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/checkout.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/compose/credentials.h"
 #include "fleetctl/compose/guards/guards.h"
-#include "fleetctl/compose/messages.h"
+#include "fleetctl/compose/notation.h"
+#include "fleetctl/compose/places.h"
 #include "fleetctl/compose/survey.h"
 #include "fleetctl/compose/volumes.h"
 #include "fleetctl/convert/load.h"
+#include "fleetctl/convert/placeholders.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
+
+#define LEVEL_COMPOSE 14
+
+/* ---- arguments ---- */
 
 /* "app.yaml" may also stand for the unit file app.yaml.service. */
 static bool is_compose_file(const char *arg)
@@ -62,62 +69,27 @@ static int read_arguments(struct compose *c, const struct strlist *args, struct 
     return p->preview != NULL ? apply_as_check_name(p->preview, err) : 0;
 }
 
+/* ---- reading ---- */
+
 static const struct unit_file *find_stored(struct project *p, const char *name)
 {
-    const struct compose_unit *unit = compose_stored((struct compose *)p, name);
+    const struct compose_unit *unit = compose_stored(CONTAINER_OF(p, struct compose, project), name);
 
     return unit != NULL ? unit->file : NULL;
 }
 
-/* The cluster does not get the --force that starts a second project, so its advice would not work. */
-static char *reword(const char *message, void *data)
-{
-    struct compose *c = data;
-
-    return compose_reword(
-        project_strip(&c->project, "", message,
-                      name_map_count(&c->edit.twins) > 0 ? "; to allow it, use fleetctl apply --force" : ""),
-        &c->project);
-}
-
-static const char *locate(struct compose *c, const struct finding *finding)
-{
-    struct project *p = &c->project;
-    const struct project_credential *credential =
-        finding->value != NULL ? name_map_get(&p->credentials, finding->value) : NULL;
-
-    NAME_MAP_FOREACH (struct draft, d, &p->services)
-        if (streq(compose_unit_name(d), finding->unit ?: ""))
-            return project_text(p, "%s: service %s",
-                                project_where(p, credential != NULL ? credential->at : d->node->at),
-                                d->node->key);
-    return p->file_name;
-}
-
-/* Prints the findings of these guards. One that the user has overruled is a warning without its remedy. */
+/* Reports the findings of these guards, unless the edit is incomplete. */
 static void judge(struct compose *c, enum guards_phase phase)
 {
-    const struct ctl_options *options = &c->ctl->options;
-    const unsigned consents = (options->force ? CONSENT_FORCE : 0) | (options->prune ? CONSENT_PRUNE : 0) |
-                              (options->update_credentials ? CONSENT_UPDATE_CREDENTIALS : 0);
-    const size_t first = c->findings.count;
+    _cleanup_(findings_done) struct findings findings = {0};
 
     if (c->result == 0)
-        guards_judge(&c->edit, phase, &c->findings);
-    for (size_t i = first; i < c->findings.count; i++) {
-        const struct finding *finding = &c->findings.items[i];
-
-        if (finding_refuses(finding, consents))
-            print_error("Error: %s: %s: %s", locate(c, finding), finding->what, finding->remedy);
-        else if (finding->severity == SEVERITY_REMARK)
-            print_error("%s", finding->what);
-        else if ((finding->overruled_by & consents & CONSENT_UPDATE_CREDENTIALS) == 0)
-            print_warning("%s: %s", locate(c, finding), finding->what);
-        c->is_refused |= finding_refuses(finding, consents);
-    }
+        guards_judge(&c->edit, phase, &findings);
+    apply_source_report(&c->source, &findings);
 }
 
-/* Prints its notes. Returns whether the result can be applied. */
+/* Prints its notes, with the name of each variable that a placeholder stands for. Returns whether the result
+ * can be applied. */
 static bool convert(struct compose *c, const char *path)
 {
     struct project *p = &c->project;
@@ -129,24 +101,24 @@ static bool convert(struct compose *c, const char *path)
         project_fail(p, (struct position){p->file_name, 0},
                      "the file has only a proxy: use fleetctl add --now publish instead");
     if (p->error != NULL) {
-        print_error("Error: %s", p->error);
+        print_error("Error: %s", placeholders_show(p, p->error));
         return false;
     }
     NAME_SET_FOREACH (remark, &p->remarks)
-        print_error("%s", remark->name);
+        print_error("%s", placeholders_show(p, remark->name));
     NAME_SET_FOREACH (warning, &p->warnings)
-        print_warning("%s", warning->name);
+        print_warning("%s", placeholders_show(p, warning->name));
     NAME_SET_FOREACH (blocker, &p->blockers)
-        print_error("Error: %s", blocker->name);
+        print_error("Error: %s", placeholders_show(p, blocker->name));
     c->edit.project = p->name;
     compose_credentials_find(c);
     compose_keep_volumes(c);
     judge(c, GUARDS_OF_FILE);
-    return name_set_count(&p->blockers) == 0 && !c->is_refused && c->result == 0;
+    return name_set_count(&p->blockers) == 0 && !c->source.is_refused && c->result == 0;
 }
 
 /* The converter has given a preview its names already. */
-static int read_units(struct compose *c, struct apply_files *files)
+static int read_units(struct compose *c, struct apply_request *request)
 {
     struct project *p = &c->project;
     const mode_t mask = umask(0);
@@ -155,27 +127,8 @@ static int read_units(struct compose *c, struct apply_files *files)
 
     umask(mask);
     if (!is_written)
-        return -EIO;
-    return apply_files_read(files, c->ctl, &(struct strlist){.items = &directory, .count = 1});
-}
-
-static void add_units(struct compose *c, const struct apply_files *files)
-{
-    NAME_MAP_FOREACH (struct draft, d, &c->project.services) {
-        const struct apply_file *file = apply_files_find(files, compose_unit_name(d));
-
-        *NAME_MAP_ENSURE(&c->edit.after, file->name, struct compose_unit) =
-            (struct compose_unit){.name = file->name,
-                                  .service = d->node->key,
-                                  .file = file->local->file,
-                                  .rules = requirements_new(file->local->file, file->name),
-                                  .is_own = true,
-                                  .stem = d->name,
-                                  .stored = d->stored,
-                                  .lacking = &d->lacking,
-                                  .draft = d,
-                                  .local = file->local};
-    }
+        return CTL_EXIT_FAILED;
+    return apply_request_read_files(request, &(struct strlist){.items = &directory, .count = 1});
 }
 
 static void set_only(struct strlist *list, const char *text)
@@ -201,55 +154,140 @@ static void name_application(struct compose *c, struct apply_files *files)
     strlist_add(&files->real_paths, p->real_directory);
 }
 
-struct compose *compose_new(struct ctl *ctl, const struct compose_cluster *cluster)
-{
-    struct compose *c = NEW0(struct compose);
-
-    c->ctl = ctl;
-    c->cluster = cluster;
-    c->project = (struct project){.is_direct = true,
-                                  .preview = ctl->options.as,
-                                  .find_stored = find_stored,
-                                  .recipes = builds_recipes(ctl),
-                                  .skips_builds = ctl->options.no_build};
-    c->edit = (struct edit){
-        .merged = &c->project.merged, .is_offline = cluster == NULL, .is_forced = ctl->options.force};
-    return c;
-}
-
-int compose_read(struct compose *c, struct apply_files *files, const struct strlist *args)
+static int make_directory(struct compose *c, struct apply_files *files, struct err *err)
 {
     struct project *p = &c->project;
     const char *parent = getenv("TMPDIR") ?: "";
-    char *top;
-    int r;
+    char *top = project_text(p, "%s/fleet-compose-XXXXXX", parent[0] != '\0' ? parent : "/tmp");
 
-    c->result = read_arguments(c, args, &c->err);
-    top = project_text(p, "%s/fleet-compose-XXXXXX", parent[0] != '\0' ? parent : "/tmp");
-    if (c->result == 0 && mkdtemp(top) == NULL)
-        c->result = err_set(&c->err, -EIO, "cannot create %s: %s; set TMPDIR to another directory", top,
-                            strerror(errno));
-    r = c->result;
-    if (r == 0) {
-        strlist_add(&files->shipped, top);
-        p->output = project_text(p, "%s/", top);
-        output_set_rewriter(reword, c);
-        r = convert(c, args->items[0]) ? read_units(c, files) : -EINVAL;
-    }
-    if (c->result < 0)
-        ctl_fail(&c->err, c->result, "Error");
-    if (r == 0)
-        name_application(c, files);
-    return r;
+    if (mkdtemp(top) == NULL)
+        return err_set(err, -EIO, "cannot create %s: %s; set TMPDIR to another directory", top,
+                       strerror(errno));
+    strlist_add(&files->shipped, top);
+    p->output = project_text(p, "%s/", top);
+    return 0;
 }
 
-void compose_free(struct compose *c)
+static int read_file(struct apply_source *source, struct apply_request *request, const struct strlist *args)
 {
-    if (c == NULL)
-        return;
-    output_set_rewriter(NULL, NULL);
+    struct compose *c = compose_of(source);
+    int code = CTL_EXIT_FAILED;
+
+    c->result = read_arguments(c, args, &c->err);
+    if (c->result == 0)
+        c->result = make_directory(c, &request->files, &c->err);
+    if (c->result == 0 && convert(c, args->items[0]))
+        code = read_units(c, request);
+    if (c->result < 0)
+        ctl_fail(&c->err, c->result, "Error");
+    if (code == CTL_EXIT_DONE)
+        name_application(c, &request->files);
+    return code;
+}
+
+/* ---- comparing ---- */
+
+static void add_units(struct compose *c, const struct apply_files *files)
+{
+    NAME_MAP_FOREACH (struct draft, d, &c->project.services) {
+        const struct apply_file *file = apply_files_find(files, compose_unit_name(d));
+
+        *NAME_MAP_ENSURE(&c->edit.after, file->name, struct compose_unit) =
+            (struct compose_unit){.name = file->name,
+                                  .service = d->node->key,
+                                  .file = file->local->file,
+                                  .rules = requirements_new(file->local->file, file->name),
+                                  .is_own = true,
+                                  .stem = d->name,
+                                  .stored = d->stored,
+                                  .lacking = &d->lacking,
+                                  .draft = d,
+                                  .local = file->local};
+    }
+}
+
+static int compare(struct apply_source *source, struct apply_request *request, json_int_t level,
+                   struct err *err)
+{
+    struct compose *c = compose_of(source);
+
+    if (level < LEVEL_COMPOSE && level != APPLY_LEVEL_UNKNOWN)
+        return err_set(err, -EPROTO,
+                       "a Compose file requires fleet 3.2.0 or newer on all machines (fleetctl list-machines "
+                       "shows the older ones)");
+    c->marks = request->repositories.items[0];
+    add_units(c, &request->files);
+    compose_survey(c);
+    judge(c, GUARDS_OF_UNITS);
+    source->is_incomplete = c->result < 0;
+    if (c->result < 0)
+        return err_set(err, c->result, "%s", c->err.text);
+    return source->is_refused ? err_set(err, -EINVAL, "nothing was changed") : 0;
+}
+
+/* The --force that takes units over, or starts a second project, overrules none of the cluster's checks of
+ * data. */
+static void complete(struct apply_source *source, struct apply_request *request)
+{
+    const struct edit *edit = &compose_of(source)->edit;
+
+    NAME_MAP_FOREACH (struct compose_unit, old, &edit->before)
+        if (edit_is_orphan(edit, old))
+            json_array_append_new(request->units, json_pack("{s:s, s:b}", "name", old->name, "destroy", 1));
+    if (edit_takes_over(edit)) {
+        request->is_strict = true;
+        request->may_take_units = true;
+    }
+    if (name_map_count(&edit->twins) > 0) {
+        json_object_del(request->change.more, "allowSharing");
+        request->if_refused = "With a second project of one file, no option overrules the cluster's refusal";
+    }
+}
+
+/* ---- sending ---- */
+
+static json_t *trial_units(struct apply_source *source, const json_t *units)
+{
+    return compose_credentials_omit(compose_of(source), units);
+}
+
+static int store(struct apply_source *source, struct apply_request *request, const json_t *trial,
+                 struct err *err)
+{
+    struct compose *c = compose_of(source);
+
+    JSON_FOREACH (unit, trial)
+        if (!streq(ctl_api_text(unit, "action"), "unchanged"))
+            name_set_add(&c->released, ctl_api_text(unit, "name"));
+    /* The dry run has checked the version, before the restarts for credentials. */
+    if (name_set_count(&c->changed) > 0)
+        json_object_del(request->change.more, "ifVersion");
+    return compose_credentials_store(c, err);
+}
+
+static bool print_plan(struct apply_source *source)
+{
+    const struct compose *c = compose_of(source);
+
+    NAME_SET_FOREACH (name, &c->missing)
+        print_line("Credential %s would be set", name->name);
+    NAME_SET_FOREACH (name, &c->changed)
+        print_line("Credential %s would be changed, which restarts its service", name->name);
+    return name_set_count(&c->missing) + name_set_count(&c->changed) > 0;
+}
+
+static void tidy(struct apply_source *source)
+{
+    compose_credentials_tidy(compose_of(source));
+}
+
+/* ---- the source ---- */
+
+static void free_source(struct apply_source *source)
+{
+    struct compose *c = compose_of(source);
+
     edit_done(&c->edit);
-    findings_done(&c->findings);
     name_set_done(&c->missing);
     name_set_done(&c->changed);
     name_set_done(&c->released);
@@ -257,29 +295,37 @@ void compose_free(struct compose *c)
     free(c);
 }
 
-int compose_compare(struct compose *c, const struct apply_files *files, const char *marks, struct err *err)
-{
-    c->marks = marks;
-    add_units(c, files);
-    compose_survey(c);
-    judge(c, GUARDS_OF_UNITS);
-    if (c->result < 0)
-        return err_set(err, c->result, "%s", c->err.text);
-    return c->is_refused ? err_set(err, -EINVAL, "nothing was changed") : 0;
-}
+static const struct apply_source_type compose_type = {
+    .notation = &compose_notation,
+    .is_strict = true,
+    .why_pruned = "its service is gone or has another unit",
+    .locate = compose_locate,
+    .title = compose_title,
+    .cite = compose_cite,
+    .read = read_file,
+    .compare = compare,
+    .complete = complete,
+    .trial_units = trial_units,
+    .store = store,
+    .print_plan = print_plan,
+    .tidy = tidy,
+    .free = free_source,
+};
 
-void compose_add_orphans(const struct compose *c, json_t *units)
+struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cluster *cluster)
 {
-    NAME_MAP_FOREACH (struct compose_unit, old, &c->edit.before)
-        if (edit_is_orphan(&c->edit, old))
-            json_array_append_new(units, json_pack("{s:s, s:b}", "name", old->name, "destroy", 1));
-}
+    struct compose *c = NEW0(struct compose);
 
-bool compose_print_credentials(const struct compose *c)
-{
-    NAME_SET_FOREACH (name, &c->missing)
-        print_line("Credential %s would be set", name->name);
-    NAME_SET_FOREACH (name, &c->changed)
-        print_line("Credential %s would be changed, which restarts its service", name->name);
-    return name_set_count(&c->missing) + name_set_count(&c->changed) > 0;
+    c->source = (struct apply_source){.type = &compose_type, .ctl = ctl};
+    c->ctl = ctl;
+    c->cluster = cluster;
+    c->project = (struct project){.is_direct = true,
+                                  .notation = &compose_notation,
+                                  .preview = ctl->options.as,
+                                  .find_stored = find_stored,
+                                  .recipes = builds_recipes(ctl),
+                                  .skips_builds = ctl->options.no_build};
+    c->edit = (struct edit){
+        .merged = &c->project.merged, .is_offline = cluster == NULL, .is_forced = ctl->options.force};
+    return &c->source;
 }

@@ -3,6 +3,11 @@
 
 #include "fleetctl/compose/state.h"
 
+struct compose *compose_of(struct apply_source *source)
+{
+    return CONTAINER_OF(source, struct compose, source);
+}
+
 json_t *compose_get(struct compose *c, const char *path, const char *key)
 {
     struct err err = {0};

@@ -3,14 +3,14 @@
  * units. Texts live as long as the project. */
 #pragma once
 
-#include "fleetctl/changes/apply_files.h"
-#include "fleetctl/changes/findings.h"
+#include "fleetctl/changes/apply_source.h"
 #include "fleetctl/compose/cluster.h"
 #include "fleetctl/compose/edit.h"
 #include "fleetctl/convert/draft.h"
 
 struct compose {
-    struct project project; /* The first member, for its callback. */
+    struct apply_source source;
+    struct project project;
     struct ctl *ctl;
     const struct compose_cluster *cluster; /* NULL: none is asked. */
     int result; /* Of the first request that has failed, with 'err'. No further one is sent. */
@@ -21,11 +21,12 @@ struct compose {
     const char *place;             /* The file, as checkout_directory_name() names it. */
     const char *suffix; /* "/PROJECT" or "/PROJECT/PREVIEW": the rest of the application's directory. */
     struct edit edit;
-    struct findings findings;
     struct name_set missing, changed; /* The credentials that are to be set. */
     struct name_set released;         /* The units that the dry run would change or destroy. */
-    bool is_refused;
 };
+
+/* The source must be of compose_source_new(). */
+struct compose *compose_of(struct apply_source *source);
 
 /* Reads an object, or all pages of the list 'key'. NULL: it does not exist, or 'result' is set. The caller
  * owns it. */

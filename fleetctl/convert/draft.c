@@ -43,17 +43,6 @@ struct node *draft_fleet_key(const struct draft *d, const char *name)
     return node_child(node_child(d->node, "x-fleet"), name);
 }
 
-struct position draft_locate(const struct draft *d, const char *text)
-{
-    const struct node *best = NULL;
-
-    NODE_FOREACH (key, node_child(d->node, "x-fleet"))
-        if (strstr(text, key->key) != NULL &&
-            (best == NULL || strstr(text, key->key) <= strstr(text, best->key)))
-            best = key;
-    return (best ?: d->node)->at;
-}
-
 void draft_add_input(struct draft *d, const char *path, const char *value)
 {
     if (d->project->is_direct && project_spend(d->project, d->node->at, strlen(path)))

@@ -83,9 +83,6 @@ const char *draft_quote(struct draft *d, const char *word);
 /* A key below the service's x-fleet; NULL: it has none. */
 struct node *draft_fleet_key(const struct draft *d, const char *name);
 
-/* The place of the first key of x-fleet that a message names, or else that of the service. */
-struct position draft_locate(const struct draft *d, const char *text);
-
 /* Adds a line to the text of the service's checksum. */
 void draft_add_input(struct draft *d, const char *path, const char *value);
 

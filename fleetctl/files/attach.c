@@ -67,12 +67,14 @@ static int attach(struct ctl *ctl, struct local_file *unit, const char *name, st
 }
 
 int files_read_unit(struct ctl *ctl, const char *path, const char *name, const struct strlist *links,
-                    struct local_file **ret, struct err *err)
+                    const struct notation *notation, struct local_file **ret, struct err *err)
 {
     int r = dropin_files_read_unit(path, name, links, ret, err);
 
-    if (r == 0)
-        r = attach(ctl, *ret, name, err);
+    if (r < 0)
+        return r;
+    (*ret)->file->notation = notation;
+    r = attach(ctl, *ret, name, err);
     return r == 0 ? local_file_check(*ret, name, err) : r;
 }
 
@@ -86,7 +88,7 @@ int files_build_unit(struct ctl *ctl, const char *name, const struct strlist *li
         return 0;
     r = builds_fill(ctl, *unit, mode, as, err);
     if (r == 0)
-        r = files_read_unit(ctl, (*unit)->path, name, links, &built, err);
+        r = files_read_unit(ctl, (*unit)->path, name, links, (*unit)->file->notation, &built, err);
     if (r < 0)
         return r;
     if (built->orders.count > 0)
@@ -99,7 +101,7 @@ int files_build_unit(struct ctl *ctl, const char *name, const struct strlist *li
 int files_read_and_build(struct ctl *ctl, const char *path, const char *name, enum builds_mode mode,
                          struct local_file **ret, struct err *err)
 {
-    const int r = files_read_unit(ctl, path, name, NULL, ret, err);
+    const int r = files_read_unit(ctl, path, name, NULL, NULL, ret, err);
 
     return r < 0 ? r : files_build_unit(ctl, name, NULL, mode, NULL, ret, err);
 }

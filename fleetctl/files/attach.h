@@ -7,14 +7,15 @@
 #include "fleetctl/ctl.h"
 
 /* Reads the unit 'name' like dropin_files_read_unit(), reads the files that it names into its tree, sets its
- * manifest and hash, and checks it. If only the first step succeeds, the caller still gets and owns *ret.
+ * manifest and hash, and checks it. Messages about it have the 'notation'. If only the first step succeeds,
+ * the caller still gets and owns *ret.
  *
  * Versions without files accepted any use of %Y. So an error of local_tree_read() is only a warning if the
  * cluster has stored the unit in that way, or cannot have files yet.
  *
  * Starts no program: an image that is to be built has a placeholder, and is in the unit's 'orders'. */
 int files_read_unit(struct ctl *ctl, const char *path, const char *name, const struct strlist *links,
-                    struct local_file **ret, struct err *err);
+                    const struct notation *notation, struct local_file **ret, struct err *err);
 
 /* Gets the images that the unit has ordered, and replaces it by a new reading, which has them. 'mode' and
  * 'as' are for builds_fill(). *unit is valid also after an error. */

@@ -28,12 +28,12 @@ static void upload_done(struct upload *upload)
     json_decref(upload->batch);
 }
 
-static int refuse_old_cluster(const struct local_file *unit, struct err *err)
+static int refuse_old_cluster(const char *place, struct err *err)
 {
     return err_set(err, -EPROTO,
                    "%s names files below %%Y/, which requires fleet 2.9.0 or newer on all machines (fleetctl "
                    "list-machines shows the older ones)",
-                   unit->path);
+                   place);
 }
 
 /* ---- which files the cluster lacks ---- */
@@ -190,8 +190,14 @@ static int send_large(struct ctl *ctl, const struct local_file *const *units, si
 
 /* ---- a command ---- */
 
+static const char *place_of(const struct files_to_send *files, size_t index)
+{
+    return files->places != NULL ? files->places->items[index] : files->units[index]->path;
+}
+
 /* The output of "fleetctl cat" names a manifest, and has no files beside it. */
-static int check_kept(const struct upload *upload, const struct local_file *unit, struct err *err)
+static int check_kept(const struct upload *upload, const struct local_file *unit, const char *place,
+                      struct err *err)
 {
     const char *hash = manifest_of_unit(unit->file);
 
@@ -201,7 +207,7 @@ static int check_kept(const struct upload *upload, const struct local_file *unit
         err, -EINVAL,
         "%s: the files that it names below %%Y/ are neither beside it nor in the cluster: copy them "
         "into its directory",
-        unit->path);
+        place);
 }
 
 bool files_are_large(const struct local_file *const *units, size_t count)
@@ -214,18 +220,17 @@ bool files_are_large(const struct local_file *const *units, size_t count)
 }
 
 /* An older fleetd would store a Quadlet file as a service that cannot start. */
-static int check_quadlets(struct ctl *ctl, const struct local_file *const *units, size_t count,
-                          struct err *err)
+static int check_quadlets(const struct files_to_send *files, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *level = NULL;
     size_t i = 0;
     int r;
 
-    while (i < count && quadlet_stored_name(units[i]->file) == NULL)
+    while (i < files->count && quadlet_stored_name(files->units[i]->file) == NULL)
         i++;
-    if (i == count)
+    if (i == files->count)
         return 0;
-    r = ctl_api_call(ctl->api, "GET", "level", NULL, 0, &level, err);
+    r = ctl_api_call(files->ctl->api, "GET", "level", NULL, 0, &level, err);
     if (r < 0 && r != -ENOENT)
         return r;
     if (ctl_api_number(level, "level") >= LEVEL_CONTAINERS)
@@ -233,7 +238,7 @@ static int check_quadlets(struct ctl *ctl, const struct local_file *const *units
     return err_set(err, -EPROTO,
                    "%s is a Quadlet file, which requires fleet 2.10.0 or newer on all machines (fleetctl "
                    "list-machines shows the older ones)",
-                   units[i]->path);
+                   place_of(files, i));
 }
 
 int files_upload(struct files_to_send *files, bool dry_run, struct err *err)
@@ -244,15 +249,15 @@ int files_upload(struct files_to_send *files, bool dry_run, struct err *err)
     _cleanup_(upload_done) struct upload upload = {
         .ctl = ctl, .missing = json_object(), .batch = json_array()};
     _cleanup_(strlist_done) struct strlist hashes = {0};
-    const struct local_file *first = NULL;
-    int r = check_quadlets(ctl, units, count, err);
+    const char *first = NULL; /* The place of the first unit with files. */
+    int r = check_quadlets(files, err);
 
     if (r < 0)
         return r;
     for (size_t i = count; i-- > 0;)
         if (manifest_of_unit(units[i]->file) != NULL) {
             add_hashes(units[i], &hashes);
-            first = units[i];
+            first = place_of(files, i);
         }
     if (first == NULL)
         return 0;
@@ -262,7 +267,7 @@ int files_upload(struct files_to_send *files, bool dry_run, struct err *err)
     if (r == -ENOENT || r == -EEXIST)
         return refuse_old_cluster(first, err);
     for (size_t i = 0; i < count && r == 0; i++)
-        r = check_kept(&upload, units[i], err);
+        r = check_kept(&upload, units[i], place_of(files, i), err);
     if (r == 0)
         r = send_large(ctl, units, count, dry_run, err);
     for (size_t i = 0; i < count && r == 0 && !dry_run; i++)

@@ -11,9 +11,10 @@ struct files_to_send {
     struct ctl *ctl;
     const struct local_file *const *units;
     size_t count;
-    /* files_upload() sets these. */
-    bool exist;        /* One of the units has files. */
-    bool were_missing; /* The cluster lacked a manifest or a small file. */
+    const struct strlist *places; /* For each unit: where it was written. NULL: at its path. */
+                                  /* files_upload() sets these. */
+    bool exist;                   /* One of the units has files. */
+    bool were_missing;            /* The cluster lacked a manifest or a small file. */
 };
 
 /* Whether the upload may take long. Then the command tries its change first, so that a refusal comes early.

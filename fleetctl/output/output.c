@@ -181,19 +181,9 @@ static void remember_error(struct strlist *errors, const char *text)
     strlist_add(errors, text);
 }
 
-static output_rewriter *rewriter;
-static void *rewriter_data;
-
-void output_set_rewriter(output_rewriter *rewrite, void *data)
-{
-    rewriter = rewrite;
-    rewriter_data = data;
-}
-
 void vprint_error(const char *format, va_list ap)
 {
-    _cleanup_(freep) char *line = xvasprintf(format, ap),
-                          *text = rewriter != NULL ? rewriter(line, rewriter_data) : xstrdup(line);
+    _cleanup_(freep) char *text = xvasprintf(format, ap);
 
     utf8_make_plain(text);
     fflush(stdout); /* Earlier messages must appear first if both go to one place. */

@@ -52,10 +52,6 @@ void print_json(const json_t *value, size_t flags);
 void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void vprint_error(const char *format, va_list ap) __attribute__((format(printf, 1, 0)));
 
-/* From now on, each such line passes this function, which returns a new text. NULL ends that. */
-typedef char *output_rewriter(const char *line, void *data);
-void output_set_rewriter(output_rewriter *rewrite, void *data);
-
 /* Like print_error(), after "WARNING: ". output_warning_count() counts these lines. */
 void print_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
 size_t output_warning_count(void);

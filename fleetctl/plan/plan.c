@@ -7,12 +7,14 @@
 #include "fleetctl/machine.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/plan/print.h"
+#include "fleetctl/sources.h"
 #include "fleetctl/verbs.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 
 /* Returns an enum ctl_exit. The caller owns *ret. */
-static int ask(struct ctl *ctl, const json_t *body, json_t **ret)
+/* 'source' is that of the plan's units, or NULL. */
+static int ask(struct ctl *ctl, struct apply_source *source, const json_t *body, json_t **ret)
 {
     struct err err = {0};
     int r = ctl_api_call(ctl->api, "POST", "plan", body, API_PLAN_MS_MAX, ret, &err);
@@ -21,6 +23,8 @@ static int ask(struct ctl *ctl, const json_t *body, json_t **ret)
         r = err_set(&err, -EBADMSG, "fleetd's response to POST /fleet/v1/plan is not a plan");
     if (r == 0)
         return CTL_EXIT_DONE;
+    if (source != NULL)
+        apply_source_place_refusal(source, r, &err);
     ctl_fail(&err, r, "Error planning");
     return streq(ctl_api_reason(ctl->api), API_REASON_NOT_FOUND) ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
 }
@@ -41,7 +45,7 @@ static void omit_movable(json_t *plan, const char *name, const json_t *movable)
 int plan_try_drain(struct ctl *ctl, json_t *ids, const json_t *movable)
 {
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:O}", "drain", ids), *plan = NULL;
-    const int code = ask(ctl, body, &plan);
+    const int code = ask(ctl, NULL, body, &plan);
 
     if (code != CTL_EXIT_DONE)
         return code;
@@ -92,15 +96,14 @@ static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_r
 {
     struct err err = {0};
     json_int_t level = 0;
-    int r, code = apply_request_read(request, ctl, args);
+    const int code = apply_request_load(request, sources_open(ctl, args, true), args);
+    int r;
 
-    if (code == CTL_EXIT_DONE)
-        code = apply_request_build(request, BUILDS_ALL);
     if (code != CTL_EXIT_DONE)
         return code;
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
-        r = apply_request_prepare(request, ctl, level, &err);
+        r = apply_request_compare(request, ctl, level, &err);
     if (r == 0 && !request->is_whole)
         r = err_set(&err, -E2BIG, "a plan takes at most %d unit files with a total of %d KB",
                     CHANGE_UNITS_MAX, CHANGE_BYTES_MAX / 1024);
@@ -128,7 +131,7 @@ int verb_plan(struct ctl *ctl, const struct strlist *args)
     if (code == CTL_EXIT_DONE && args->count > 0)
         code = add_files(ctl, args, &request, body);
     if (code == CTL_EXIT_DONE)
-        code = ask(ctl, body, &plan);
+        code = ask(ctl, request.source, body, &plan);
     if (code != CTL_EXIT_DONE)
         return code;
     apply_request_print_warnings(&request, json_object_get(plan, "units"));

@@ -4,7 +4,6 @@
 #include "fleetctl/quadlet/neighbours.h"
 
 #include "base/alloc.h"
-#include "fleetctl/output/output.h"
 #include "units/instances.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -58,14 +57,15 @@ static void check_shared(const struct apply_files *files, struct peer_graph *gra
         json_object_set_new_nocheck(firsts, thing, json_string(file->name));
     if (other == NULL || !advise_tie(files, graph, file, other))
         return;
-    print_warning("%s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
-                  "[X-Fleet]",
-                  file->local->path, thing, local_file_name(other->local->path), other->name);
+    apply_source_warn(files->source, file->local,
+                      "it shares %s with %s, but each machine has its own: add `MachineOf=%s`" FOR_UNIT_FILES(
+                          " to [X-Fleet]"),
+                      thing, apply_source_title(files->source, other->local), other->name);
     json_object_set_new_nocheck(firsts, thing, json_null());
 }
 
 /* 'owners' has the first file with each ContainerName=. */
-static void check_name(const struct apply_file *file, json_t *owners)
+static void check_name(const struct apply_files *files, const struct apply_file *file, json_t *owners)
 {
     _cleanup_(freep) char *written = quadlet_last(file->local->file, "Container", "ContainerName"),
                           *name = unit_name_is_template(file->name)
@@ -74,11 +74,13 @@ static void check_name(const struct apply_file *file, json_t *owners)
     const char *owner = json_string_value(json_object_get(owners, name));
 
     if (owner != NULL)
-        print_warning("%s: it has the same ContainerName= as %s, so on one machine only one of them can run: "
-                      "choose another name, or remove the line",
-                      file->local->path, owner);
+        apply_source_warn(files->source, file->local,
+                          "it has the same ContainerName= as %s, so on one machine only one of them can run: "
+                          "choose another name, or remove the line",
+                          owner);
     else if (name[0] != '\0')
-        json_object_set_new_nocheck(owners, name, json_string_nocheck(local_file_name(file->local->path)));
+        json_object_set_new_nocheck(owners, name,
+                                    json_string_nocheck(apply_source_title(files->source, file->local)));
 }
 
 /* Whether the cluster brings the unit to the other's machine: it is its timer, or a template without
@@ -108,9 +110,11 @@ static void check_required(const struct apply_files *files, struct peer_graph *g
 
         if (other != NULL && !r->job.run_once && !is_placed_by(file, other) && !is_placed_by(other, file) &&
             advise_tie(files, graph, file, other))
-            print_warning("%s: it requires %s, and does not start on a machine without it: add "
-                          "MachineOf=%s to [X-Fleet], or use Announce= and Needs= instead",
-                          file->local->path, other->name, other->name);
+            apply_source_warn(
+                files->source, file->local,
+                "it requires %s, and does not start on a machine without it: add "
+                "`MachineOf=%s`" FOR_UNIT_FILES(" to [X-Fleet]") ", or use `Announce=` and `Needs=` instead",
+                other->name, other->name);
     }
 }
 
@@ -129,9 +133,10 @@ static void check_group(const struct apply_files *files, struct peer_graph *grap
 
         if (other != NULL && !is_placed_by(file, other) && !is_placed_by(other, file) &&
             advise_tie(files, graph, file, other))
-            print_warning("%s: %s=%s has no effect while the two are on different machines: add MachineOf=%s "
-                          "to [X-Fleet]",
-                          file->local->path, option->name, names.items[i], names.items[i]);
+            apply_source_warn(files->source, file->local,
+                              "%s=%s has no effect while the two are on different machines: add "
+                              "`MachineOf=%s`" FOR_UNIT_FILES(" to [X-Fleet]"),
+                              option->name, names.items[i], names.items[i]);
     }
 }
 
@@ -147,8 +152,9 @@ static void check_instances(const struct apply_files *files, const struct apply_
 
         if (template != NULL && quadlet_stored_name(template->local->file) != NULL &&
             !local_file_has_replicas(template->local) && apply_files_find(files, instances.items[i]) == NULL)
-            print_warning("%s: systemd cannot make %s from %s: add that instance as a link to the template",
-                          file->local->path, instances.items[i], local_file_name(template->local->path));
+            apply_source_warn(files->source, file->local,
+                              "systemd cannot make %s from %s: add that instance as a link to the template",
+                              instances.items[i], apply_source_title(files->source, template->local));
     }
 }
 
@@ -173,6 +179,6 @@ void neighbours_warn(const struct apply_files *files, struct peer_graph *graph)
             if (thing != NULL)
                 check_shared(files, graph, file, thing, firsts);
         }
-        check_name(file, owners);
+        check_name(files, file, owners);
     }
 }

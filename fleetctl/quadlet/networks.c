@@ -5,7 +5,6 @@
 
 #include "base/alloc.h"
 #include "base/name_set.h"
-#include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/neighbours.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -33,8 +32,8 @@ static bool are_tied(const struct member *a, const struct member *b)
 }
 
 /* Warns unless a chain of ties leads from members[first] to all others in the network. */
-static void check_shared(struct peer_graph *graph, const struct member *members, size_t count, size_t first,
-                         const char *network)
+static void check_shared(const struct apply_files *files, struct peer_graph *graph,
+                         const struct member *members, size_t count, size_t first, const char *network)
 {
     _cleanup_(freep) size_t *queue = xcalloc(count, sizeof *queue);
     _cleanup_(freep) bool *is_apart = xcalloc(count, sizeof *is_apart);
@@ -51,16 +50,18 @@ static void check_shared(struct peer_graph *graph, const struct member *members,
     for (size_t i = 0; i < count; i++)
         if (is_apart[i] && members[i].anchor != NULL &&
             peer_graph_advise(graph, members[i].file->name, members[first].file->name)) {
-            print_warning("%s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
-                          "[X-Fleet], or use Announce= and Needs=",
-                          members[i].file->local->path, network,
-                          local_file_name(members[first].file->local->path), members[first].file->name);
+            apply_source_warn(
+                files->source, members[i].file->local,
+                "it shares %s with %s, but each machine has its own: add `MachineOf=%s`" FOR_UNIT_FILES(
+                    " to [X-Fleet]") ", or use `Announce=` and `Needs=`",
+                network, apply_source_title(files->source, members[first].file->local),
+                members[first].file->name);
             return;
         }
 }
 
 /* Warns of an isolated network. Returns whether a published port can lead into the network. */
-static bool check_options(const struct local_file *unit, const char *network)
+static bool check_options(const struct apply_files *files, const struct local_file *unit, const char *network)
 {
     const char *text = json_string_value(json_object_get(unit->tree.texts, network));
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
@@ -70,15 +71,16 @@ static bool check_options(const struct local_file *unit, const char *network)
     if (text == NULL || unit_file_parse(text, strlen(text), &file, NULL) < 0)
         return !streq(network, "none");
     if (strstr(text, "isolate=true") != NULL || strstr(text, "isolate=strict") != NULL)
-        print_warning("%s: %s has isolate=, so service addresses fail between it and other networks of one "
-                      "machine: remove that option",
-                      unit->path, network);
+        apply_source_warn(files->source, unit,
+                          "%s has isolate=, so service addresses fail between it and other networks of one "
+                          "machine: remove that option",
+                          network);
     internal = quadlet_last(file, "Network", "Internal");
     xfleet_split_words(unit_file_last(file, "Network", "PodmanArgs"), &arguments);
     return !xfleet_is_true(internal) && !strlist_has(&arguments, "--internal");
 }
 
-static void check_discovery(const struct member *member)
+static void check_discovery(const struct apply_files *files, const struct member *member)
 {
     const struct service_rules *service = &member->requirements->service;
     const struct strlist *networks = &member->requirements->quadlet->networks;
@@ -87,13 +89,13 @@ static void check_discovery(const struct member *member)
     if (!service->announces && service->known.count == 0)
         return;
     for (size_t i = 0; i < networks->count; i++)
-        is_open = check_options(member->file->local, networks->items[i]) || is_open;
+        is_open = check_options(files, member->file->local, networks->items[i]) || is_open;
     if (!is_open)
-        print_warning("%s: %s, because Network=%s is internal: add a network without Internal=true",
-                      member->file->local->path,
-                      service->announces ? "clients cannot reach the port of Announce="
-                                         : "it cannot reach the services of Needs=",
-                      networks->items[0]);
+        apply_source_warn(files->source, member->file->local,
+                          "%s, because Network=%s is internal: add a network without Internal=true",
+                          service->announces ? "clients cannot reach the port of Announce="
+                                             : "it cannot reach the services of Needs=",
+                          networks->items[0]);
 }
 
 void networks_warn(const struct apply_files *files, struct peer_graph *graph)
@@ -113,7 +115,7 @@ void networks_warn(const struct apply_files *files, struct peer_graph *graph)
         *member = (struct member){
             .file = file, .requirements = TAKE_PTR(r), .anchor = neighbours_anchor(files, file)};
         service_add_names(&member->requirements->service, name, &member->services);
-        check_discovery(member);
+        check_discovery(files, member);
         count++;
     }
     for (size_t i = 0; i < count; i++) {
@@ -122,7 +124,7 @@ void networks_warn(const struct apply_files *files, struct peer_graph *graph)
         for (size_t j = 0; j < networks->count && members[i].anchor != NULL; j++)
             if (quadlet_kind_of(networks->items[j]) == QUADLET_NETWORK &&
                 name_set_add(&checked, networks->items[j]))
-                check_shared(graph, members, count, i, networks->items[j]);
+                check_shared(files, graph, members, count, i, networks->items[j]);
     }
     for (size_t i = 0; i < count; i++) {
         requirements_free(members[i].requirements);

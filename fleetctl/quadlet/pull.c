@@ -175,8 +175,8 @@ int pull_images(struct apply_files *files, struct ctl *ctl, struct err *err)
             code = pull_image(ctl, file, r, replies, err);
         else if (r->quadlet != NULL && (r->quadlet->image_kind == QUADLET_IMAGE_VARYING ||
                                         r->quadlet->image_kind == QUADLET_IMAGE_LOCAL))
-            print_warning("%s: --pull has no effect: the cluster keeps no digest for %s", file->name,
-                          r->quadlet->image);
+            print_warning("%s: --pull has no effect: the cluster keeps no digest for %s",
+                          apply_source_cite(files->source, file->name), r->quadlet->image);
     }
     return code;
 }

@@ -10,14 +10,100 @@
 #include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/ssh.h"
-#include "fleetctl/compose/credentials.h"
-#include "fleetctl/compose/source.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
+#include "fleetctl/sources.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/goals.h"
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/results.h"
+
+struct apply {
+    struct ctl *ctl;
+    const struct strlist *args;
+    struct apply_request request;
+    bool is_accepted; /* The cluster has accepted the request, or its dry run. */
+};
+
+/* Returns an enum ctl_exit. It has printed why if that is not CTL_EXIT_DONE, which ends the command. */
+typedef int stage_fn(struct apply *apply);
+
+static int fail(const struct err *err, int r)
+{
+    return ctl_fail(err, r, "Error applying units");
+}
+
+/* ---- read, build and compare: these change nothing in the cluster ---- */
+
+static int stage_read(struct apply *apply)
+{
+    return apply_request_read(&apply->request, sources_open(apply->ctl, apply->args, true), apply->args);
+}
+
+static int stage_build(struct apply *apply)
+{
+    return apply_request_build(&apply->request, BUILDS_ALL);
+}
+
+/* Scripts of earlier versions must keep working, and --as is newer than they are. */
+static bool is_strict(const struct apply *apply)
+{
+    const struct ctl_options *options = &apply->ctl->options;
+
+    if (options->force || apply->request.files.directories.count == 0)
+        return false;
+    return options->as != NULL || apply->request.source->type->is_strict || terminal_has_person();
+}
+
+static int stage_compare(struct apply *apply)
+{
+    struct err err = {0};
+    json_int_t level = 0;
+    int r = apply_request_read_level(apply->ctl, &level, &err);
+
+    apply->request.is_strict = is_strict(apply);
+    if (r == 0)
+        r = apply_request_compare(&apply->request, apply->ctl, level, &err);
+    return r < 0 ? fail(&err, r) : CTL_EXIT_DONE;
+}
+
+/* ---- send ---- */
+
+static int install_programs(struct apply *apply)
+{
+    struct ctl *ctl = apply->ctl;
+    struct err err = {0};
+    const int r = apply_request_check_for_install(&apply->request, ctl, &err);
+
+    if (!remaining_are_down(ctl) && r < 0) /* Otherwise stage_send() starts them. */
+        return fail(&err, r);
+    return ctl->options.dry_run ? CTL_EXIT_DONE : addon_install_files(ctl, &apply->request.files);
+}
+
+static int stage_send(struct apply *apply)
+{
+    struct ctl *ctl = apply->ctl;
+    const bool dry_run = ctl->options.dry_run;
+    struct err err = {0};
+    int r, code = ctl->options.install ? install_programs(apply) : CTL_EXIT_DONE;
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    r = apply_request_send(&apply->request, ctl, dry_run, &err);
+    if (r < 0 && !dry_run && remaining_are_down(ctl)) {
+        code = remaining_start(ctl, &apply->request.change);
+        if (code != CTL_EXIT_DONE)
+            return code;
+        r = apply_request_send(&apply->request, ctl, dry_run, &err);
+    }
+    if (r < 0)
+        return fail(&err, r);
+    apply_files_close(&apply->request.files);
+    apply->is_accepted = true;
+    return CTL_EXIT_DONE;
+}
+
+/* ---- wait ---- */
 
 /* Prints the command that applies the plan, and fails if the units have changed since. */
 static void print_command(const struct ctl *ctl, const struct strlist *args, json_int_t version)
@@ -61,6 +147,13 @@ static int report_removed(const struct ctl *ctl, const struct apply_files *files
     return code;
 }
 
+static const char *find_place(void *data, const char *unit)
+{
+    struct apply_source *source = data;
+
+    return source->type->cite(source, unit, NULL, NULL);
+}
+
 static int follow(struct ctl *ctl, const struct apply_request *request)
 {
     const struct apply_files *files = &request->files;
@@ -69,7 +162,8 @@ static int follow(struct ctl *ctl, const struct apply_request *request)
     int code;
 
     goals_init(&goals, ctl, ROLLOUT_KIND_UPDATE);
-    goals.urls_must_serve = request->compose != NULL;
+    goals.urls_must_serve = request->source->type->is_strict;
+    goals.places = (struct unit_places){.find = find_place, .data = request->source};
     code = apply_outcome_sort(&goals, files, replies);
     apply_outcome_add_file_goals(&goals, files, replies);
     if (!ctl->options.no_block)
@@ -77,65 +171,46 @@ static int follow(struct ctl *ctl, const struct apply_request *request)
     return goals_wait(&goals, code);
 }
 
-/* Reads the files, and sends the request. Returns CTL_EXIT_DONE if the cluster has accepted it. */
-static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_request *request)
+static int print_plan(struct apply *apply)
 {
-    const bool dry_run = ctl->options.dry_run;
-    struct err err = {0};
-    json_int_t level = 0;
-    int r, code = apply_request_read(request, ctl, args);
+    struct apply_source *source = apply->request.source;
+    int code;
 
-    if (code == CTL_EXIT_DONE)
-        code = apply_request_build(request, BUILDS_ALL);
-    if (code != CTL_EXIT_DONE)
-        return code;
-    /* Scripts of earlier versions must keep working, and --as is newer than they are. */
-    request->is_strict = !ctl->options.force && request->files.directories.count > 0 &&
-                         (ctl->options.as != NULL || request->compose != NULL || terminal_has_person());
-    r = apply_request_read_level(ctl, &level, &err);
-    if (r == 0)
-        r = apply_request_prepare(request, ctl, level, &err);
-    if (r == 0 && ctl->options.install) {
-        r = apply_request_check_for_install(request, ctl, &err);
-        r = remaining_are_down(ctl) ? 0 : r; /* They are started below. */
-    }
-    if (r == 0 && ctl->options.install && !dry_run)
-        code = addon_install_files(ctl, &request->files);
-    if (code != CTL_EXIT_DONE)
-        return code;
-    if (r == 0)
-        r = apply_request_send(request, ctl, dry_run, &err);
-    if (r < 0 && !dry_run && remaining_are_down(ctl)) {
-        code = remaining_start(ctl, &request->change);
-        if (code != CTL_EXIT_DONE)
-            return code;
-        r = apply_request_send(request, ctl, dry_run, &err);
-    }
-    return r < 0 ? ctl_fail(&err, r, "Error applying units") : CTL_EXIT_DONE;
+    source->type->print_plan(source);
+    code = apply_outcome_print_plan(apply->ctl, &apply->request);
+    print_command(apply->ctl, apply->args, apply->request.change.version);
+    return code;
 }
+
+/* A dry run has nothing to wait for, and prints what it would wait for. */
+static int stage_wait(struct apply *apply)
+{
+    struct apply_source *source = apply->request.source;
+    struct ctl *ctl = apply->ctl;
+    int code;
+
+    if (ctl->options.dry_run)
+        return print_plan(apply);
+    code = follow(ctl, &apply->request);
+    if (code == CTL_EXIT_DONE && ctl->options.install)
+        code = addon_open_ports(ctl, &apply->request.files);
+    if (code == CTL_EXIT_DONE)
+        source->type->tidy(source);
+    return code;
+}
+
+/* ---- the command ---- */
 
 int verb_apply(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(apply_request_done) struct apply_request request = {0};
-    bool is_accepted;
-    int code;
+    static stage_fn *const stages[] = {stage_read, stage_build, stage_compare, stage_send, stage_wait};
+    struct apply apply = {.ctl = ctl, .args = args};
+    int code = CTL_EXIT_DONE;
 
     apply_report_begin(ctl);
-    code = send_files(ctl, args, &request);
-    apply_files_close(&request.files);
-    is_accepted = code == CTL_EXIT_DONE;
-    if (is_accepted && ctl->options.dry_run) {
-        if (request.compose != NULL)
-            compose_print_credentials(request.compose);
-        code = apply_outcome_print_plan(ctl, &request);
-        print_command(ctl, args, request.change.version);
-    } else if (is_accepted) {
-        code = follow(ctl, &request);
-        if (code == CTL_EXIT_DONE && ctl->options.install)
-            code = addon_open_ports(ctl, &request.files);
-        if (request.compose != NULL && code == CTL_EXIT_DONE)
-            compose_credentials_tidy(request.compose);
-    }
-    apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
+    for (size_t i = 0; i < ARRAY_SIZE(stages) && code == CTL_EXIT_DONE; i++)
+        code = stages[i](&apply);
+    apply_report_end(ctl, apply.is_accepted ? &apply.request.change : NULL, code);
+    apply_request_done(&apply.request);
     return code;
 }

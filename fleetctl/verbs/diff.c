@@ -6,11 +6,10 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/compose/messages.h"
-#include "fleetctl/compose/source.h"
 #include "fleetctl/files/unit_diff.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/revisions.h"
+#include "fleetctl/sources.h"
 #include "fleetctl/verbs.h"
 #include "units/quadlet/quadlet.h"
 
@@ -28,10 +27,9 @@ static void print_release(const struct unit_file *stored, const struct apply_fil
     fflush(stdout);
 }
 
-static int compare(struct cluster_units *stored, const struct apply_file *file, struct compose *compose)
+static int compare(struct cluster_units *stored, const struct apply_file *file, struct apply_source *source)
 {
-    _cleanup_(freep) char *source =
-        compose != NULL ? compose_reword(file->local->path, &compose->project) : NULL;
+    _cleanup_(freep) char *place = source->type->locate(source, file->local->path, file->local, 0);
     _cleanup_(freep) char *text = unit_file_serialize(file->local->file, NULL), *old_text = NULL,
                           *label = NULL;
     _cleanup_(unit_file_freep) struct unit_file *options = NULL;
@@ -52,9 +50,9 @@ static int compare(struct cluster_units *stored, const struct apply_file *file, 
         old_text = unit_file_serialize(options, NULL);
     }
     label = xasprintf("%s (%s)", file->name, unit != NULL ? "stored" : "not stored");
-    return unit_diff_print(
-        stored->ctl, &(struct diff_side){.label = label, .text = unit != NULL ? old_text : ""},
-        &(struct diff_side){.label = source ?: file->local->path, .text = text, .tree = &file->local->tree});
+    return unit_diff_print(stored->ctl,
+                           &(struct diff_side){.label = label, .text = unit != NULL ? old_text : ""},
+                           &(struct diff_side){.label = place, .text = text, .tree = &file->local->tree});
 }
 
 static int worse(int a, int b)
@@ -109,8 +107,7 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
 
     if (ctl->options.revisions.count > 0)
         return diff_revisions(ctl, args);
-    if (apply_request_read(&request, ctl, args) != CTL_EXIT_DONE ||
-        apply_request_build(&request, BUILDS_ALL) != CTL_EXIT_DONE)
+    if (apply_request_load(&request, sources_open(ctl, args, true), args) != CTL_EXIT_DONE)
         return DIFF_FAILED;
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
@@ -120,12 +117,11 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
         return DIFF_FAILED;
     }
     apply_request_preview(&request, ctl, level);
-    if (request.compose != NULL && request.compose->result < 0)
+    if (request.source->is_incomplete)
         code = DIFF_FAILED;
     for (i = 0; i < request.files.count; i++)
-        code = worse(code, compare(&stored, &request.files.items[i], request.compose));
-    if (request.compose != NULL &&
-        (compose_print_credentials(request.compose) || request.compose->is_refused))
+        code = worse(code, compare(&stored, &request.files.items[i], request.source));
+    if (request.source->type->print_plan(request.source) || request.source->is_refused)
         code = worse(code, DIFF_OTHER);
     json_array_foreach (request.change.replies, i, unit) {
         apply_request_print_effect(unit);

@@ -12,6 +12,7 @@
 #include "fleetctl/import/copy.h"
 #include "fleetctl/import/units.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/sources.h"
 #include "fleetctl/verbs.h"
 #include "units/name.h"
 #include "units/quadlet/rules.h"
@@ -288,7 +289,7 @@ static int plan(struct import *import, struct err *err)
                        "import requires fleet 3.1.0 or newer on all machines (fleetctl list-machines shows "
                        "the older ones)");
     if (r == 0)
-        r = apply_request_prepare(&import->request, import->ctl, level, err);
+        r = apply_request_compare(&import->request, import->ctl, level, err);
     if (r == 0)
         r = apply_request_send(&import->request, import->ctl, true, err) ?: read_homes(import, err) ?: read_stored(import, err);
     if (r == 0 && import->ctl->options.prepare)
@@ -366,9 +367,7 @@ int verb_import(struct ctl *ctl, const struct strlist *args)
             return ctl_usage("fleetctl import: expected VOLUME=SOURCE, as in shop-data.volume=./data");
         import.sources[import.count++] = (struct source){.volume = volume, .path = path ?: volume};
     }
-    r = apply_request_read(&import.request, ctl, &directory);
-    if (r == CTL_EXIT_DONE)
-        r = apply_request_build(&import.request, BUILDS_ALL);
+    r = apply_request_load(&import.request, sources_open(ctl, &directory, true), &directory);
     if (r != CTL_EXIT_DONE)
         return r;
     return (ctl->options.prepare ? prepare : copy)(&import, args->items[0]);

@@ -8,8 +8,8 @@
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/changes/peer_graph.h"
-#include "fleetctl/compose/state.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/sources.h"
 #include "fleetctl/verbs.h"
 
 #define PROBE_MS           2000u
@@ -36,7 +36,7 @@ static int read_and_probe(struct apply_request *request, struct ctl *ctl, const 
         ctl->options.request_timeout_ms = PROBE_MS;
     ctl_api_new(&ctl->options, &ctl->api, NULL);
     ctl->read_meter.limit = UINT64_MAX; /* The exit status does not depend on the cluster. */
-    code = apply_request_read(request, ctl, args);
+    code = apply_request_read(request, sources_open(ctl, args, false), args);
     if (code == CTL_EXIT_DONE)
         code = apply_request_build(request, BUILDS_CHECK);
     *ret_level = code == CTL_EXIT_DONE ? probe_cluster(ctl) : APPLY_LEVEL_UNKNOWN;
@@ -68,7 +68,7 @@ int verb_verify(struct ctl *ctl, const struct strlist *args)
     apply_request_preview(&request, ctl, level);
     JSON_FOREACH (unit, request.change.replies)
         apply_request_print_effect(unit);
-    if (request.compose != NULL && request.compose->is_refused)
+    if (request.source->is_refused)
         return CTL_EXIT_FAILED;
     return ctl->options.fatal_warnings && output_warning_count() > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }

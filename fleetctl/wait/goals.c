@@ -8,7 +8,6 @@
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/results.h"
-#include "fleetctl/wait/unit_warnings.h"
 #include "fleetctl/wait/wait.h"
 
 static const struct {
@@ -68,7 +67,7 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     case GOAL_ROLLED_OUT: return rollout_follow(&goals->rollouts);
     case GOAL_DEPENDENT: return wait_for_units(ctl, WAIT_START, units, NULL, NULL);
     case GOAL_PREPARED: return wait_until_prepared(ctl, units);
-    case GOAL_PROBED: unit_warnings_print(ctl, units); return CTL_EXIT_DONE;
+    case GOAL_PROBED: unit_warnings_print(ctl, units, &goals->places); return CTL_EXIT_DONE;
     case GOAL_MIRRORED: return mirrors_wait_for_copies(ctl, units);
     default: return delivery_wait_for_routes(ctl, units, goals->urls_must_serve);
     }

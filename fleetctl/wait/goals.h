@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleetctl/wait/rollout.h"
+#include "fleetctl/wait/unit_warnings.h"
 
 /* In the order of waiting. The cluster works on all of them at once. */
 enum goal_kind {
@@ -23,6 +24,7 @@ struct goals {
     struct ctl *ctl;
     struct strlist units[GOAL_KIND_COUNT];
     struct rollout_follower rollouts;
+    struct unit_places places;
     bool urls_must_serve; /* A URL that has never served is a failure, too. */
 };
 

@@ -17,22 +17,24 @@
 #define PROBES_MS  6000u
 #define COPIES_MAX 5u /* With warnings, for one file. */
 
-static void print_states(struct ctl *ctl, const char *name, const json_t *states)
+static void print_states(struct ctl *ctl, const char *name, const char *place, const json_t *states)
 {
     size_t count = 0;
 
     JSON_FOREACH (state, states)
         if (json_object_get(state, "warning") != NULL && ++count <= COPIES_MAX)
-            print_warning("unit %s on %s: %s", ctl_api_text(state, "name"),
-                          listing_hostname(ctl, ctl_api_text(state, "machineID")),
-                          ctl_api_text(state, "warning"));
+            print_warning(
+                "%s%sunit %s on %s: %s", place ?: "", place != NULL ? ": " : "", ctl_api_text(state, "name"),
+                listing_hostname(ctl, ctl_api_text(state, "machineID")), ctl_api_text(state, "warning"));
     if (count > COPIES_MAX)
         print_warning("%zu more copies of %s have warnings (fleetctl status %s)", count - COPIES_MAX, name,
                       name);
 }
 
-static int print_unit(struct ctl *ctl, const char *name, uint64_t deadline_ms)
+static int print_unit(struct ctl *ctl, const char *name, const struct unit_places *places,
+                      uint64_t deadline_ms)
 {
+    const char *place = places->find != NULL ? places->find(places->data, name) : NULL;
     _cleanup_(freep) char *escaped = ctl_api_escape(name),
                           *path = xasprintf("state?unitName=%s&warnings=yes", escaped);
     int r = 0;
@@ -42,7 +44,7 @@ static int print_unit(struct ctl *ctl, const char *name, uint64_t deadline_ms)
 
         r = ctl_read_all(ctl, path, "states", false, &states, &(struct err){0});
         if (ctl_api_find(states, "probe", "pending") == NULL || now_ms() >= deadline_ms) {
-            print_states(ctl, name, states);
+            print_states(ctl, name, place, states);
             break;
         }
         r = pause_ms(ms);
@@ -50,7 +52,7 @@ static int print_unit(struct ctl *ctl, const char *name, uint64_t deadline_ms)
     return r;
 }
 
-void unit_warnings_print(struct ctl *ctl, const struct strlist *units)
+void unit_warnings_print(struct ctl *ctl, const struct strlist *units, const struct unit_places *places)
 {
     const uint64_t deadline_ms = MIN(now_ms() + PROBES_MS, wait_deadline_ms(ctl, PROBES_MS));
     struct interrupt interrupt;
@@ -58,7 +60,7 @@ void unit_warnings_print(struct ctl *ctl, const struct strlist *units)
     fflush(stdout);
     interrupt_begin(&interrupt, ctl->api);
     for (size_t i = 0; i < units->count; i++)
-        if (print_unit(ctl, units->items[i], deadline_ms) < 0)
+        if (print_unit(ctl, units->items[i], places, deadline_ms) < 0)
             break;
     interrupt_end(&interrupt, ctl->api);
 }

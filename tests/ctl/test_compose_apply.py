@@ -100,7 +100,7 @@ def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
                      ("x-fleet: {UpdateWatchSec: soon}", "service web"), ("x-fleet: [Sticky=yes]", "needs a mapping"),
                      ('x-fleet: {Labels: "a=b\\n[Service]"}', "control character"),
                      ("x-Fleet: {Sticky: yes}", "no effect here"), ("deploy: {x-fleet: {Sticky: yes}}", "no effect here"),
-                     ("ports: ['192.0.2.1:80:80']", "add x-fleet: {MachineID: ...}")):
+                     ("ports: ['192.0.2.1:80:80']", "add MachineID in x-fleet")):
         code, _, err = run(b, "apply", f"services:\n  web:\n    image: web\n    {key}\n",
                            {"src/index.html": "hello", ".env": "NO_PASSWORD="})
         assert code == 1 and "compose.yaml: line 4: " in err and why in err and b.posted() == [], (key, err)

@@ -4,17 +4,19 @@
 
 #include "fleetctl/changes/findings.h"
 #include "fleetctl/compose/edit.h"
+#include "fleetctl/compose/notation.h"
 #include "fleetctl/convert/project.h"
 
 /* One guard at work. */
 struct guard {
     const char *name;
     const struct edit *edit;
-    struct project *texts; /* An empty project, which only keeps the results of project_text(). */
+    struct project *texts; /* An empty project, which only keeps the results of guard_text(). */
     struct findings *findings;
 };
 
-#define guard_text(g, ...) project_text((g)->texts, __VA_ARGS__)
+/* The format may have the marks of units/notation.h. */
+#define guard_text(g, ...) project_keep((g)->texts, notation_format(&compose_notation, __VA_ARGS__))
 
 void guard_add(struct guard *g, struct finding finding);
 

@@ -63,8 +63,7 @@ static void check_protections(struct guard *g, const struct compose_unit *old, c
 {
     UNIT_OPTION_FOREACH (option, old->file, NULL, NULL)
         if (loses_protection(g->edit, old, option->name))
-            guard_object_to_loss(g, new,
-                                 guard_text(g, "it loses x-fleet: {%s: \"%s\"}", option->name, option->value),
+            guard_object_to_loss(g, new, guard_text(g, "it loses `%s=%s`", option->name, option->value),
                                  "add that key");
         else if (edit_takes_over(g->edit) && loses_line(new, option))
             guard_add(g, (struct finding){.severity = SEVERITY_WARNING,
@@ -95,7 +94,7 @@ static void check_new_placement(struct guard *g, const struct compose_unit *old,
 
         if (is_new_rule && !follows_data)
             guard_object_to_loss(g, new,
-                                 guard_text(g, "with %s=%s, it may start away from the data of %s",
+                                 guard_text(g, "with `%s=%s`, it may start away from the data of %s",
                                             option->name, option->value, old->name),
                                  "apply the new name and the new placement one after the other");
     }
@@ -118,6 +117,6 @@ void guard_placement(struct guard *g)
         if (is_sticky(old->rules) && !is_sticky(new->rules) && !new->rules->global)
             guard_object_to_loss(g, new,
                                  "it is no longer sticky, and may start on a machine without its data",
-                                 "write Sticky=yes");
+                                 guard_text(g, "write `Sticky=yes`"));
     }
 }

@@ -31,7 +31,8 @@ static const char *find_overlap(struct guard *g, const struct compose_unit *unit
 static void check_writer(struct guard *g, const struct compose_unit *new, const char *place)
 {
     const struct compose_unit *self = NULL, *other = NULL; /* They have written the place before. */
-    const char *remedy = "mount it with :ro, add SharedState=yes if the program allows several writers";
+    const char *remedy =
+        guard_text(g, "mount it with :ro, add `SharedState=yes` if the program allows several writers");
 
     NAME_MAP_FOREACH (struct compose_unit, old, &g->edit->before) {
         const char *written = old->is_own ? find_overlap(g, old, place) : NULL;

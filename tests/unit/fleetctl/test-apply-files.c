@@ -15,6 +15,7 @@
 
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_files.h"
+#include "fleetctl/changes/directory_source.h"
 
 static char top[] = "/tmp/test-apply-files-XXXXXX";
 
@@ -41,12 +42,14 @@ static int read_folder(struct apply_files *files, const char *path)
 {
     struct strlist args = {0};
     struct ctl ctl = {0};
+    struct apply_source *source = directory_source_new(&ctl);
     int r;
 
     strlist_add(&args, path);
-    r = apply_files_read(files, &ctl, &args);
+    r = apply_files_read(files, source, &args);
     if (r == 0)
         r = apply_files_build(files, BUILDS_CHECK);
+    apply_source_free(source);
     ctl_done(&ctl);
     strlist_done(&args);
     return r;

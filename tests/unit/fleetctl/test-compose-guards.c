@@ -15,10 +15,11 @@
 
 #include "fleetctl/addons/directory.h"
 #include "fleetctl/builds/builds.h"
-#include "fleetctl/changes/checkout.h"
+#include "fleetctl/changes/apply_request.h"
 #include "fleetctl/compose/guards/guards.h"
 #include "fleetctl/compose/programs.h"
 #include "fleetctl/compose/source.h"
+#include "fleetctl/compose/state.h"
 #include "fleetctl/quadlet/compose_record.h"
 #include "protocol/base64.h"
 
@@ -359,14 +360,13 @@ static const struct row {
 /* "fleetctl apply", up to the point at which it would send its request. */
 struct command {
     struct ctl ctl;
-    struct apply_files files;
+    struct apply_request request;
     struct compose *compose;
 };
 
 static void command_done(struct command *command)
 {
-    apply_files_done(&command->files);
-    compose_free(command->compose);
+    apply_request_done(&command->request);
     builds_done(&command->ctl);
     ctl_done(&command->ctl);
 }
@@ -412,16 +412,15 @@ static bool survey(struct command *command, const struct compose_cluster *cluste
 {
     const char *const paths[] = {path, "more.yaml"};
     const struct strlist args = {.items = (char **)paths, .count = has_more ? 2 : 1};
+    struct apply_source *source = compose_source_new(&command->ctl, cluster);
 
-    command->compose = compose_new(&command->ctl, cluster);
-    if (compose_read(command->compose, &command->files, &args) < 0) {
-        assert_true(command->compose->is_refused);
+    command->compose = compose_of(source);
+    if (apply_request_read(&command->request, source, &args) != CTL_EXIT_DONE) {
+        assert_true(source->is_refused);
         return false;
     }
-    assert_int_equal(apply_files_build(&command->files, BUILDS_CHECK), 0);
-    compose_compare(
-        command->compose, &command->files,
-        project_keep(&command->compose->project, checkout_marks(command->files.real_paths.items[0])), NULL);
+    assert_int_equal(apply_request_build(&command->request, BUILDS_CHECK), CTL_EXIT_DONE);
+    apply_request_compare(&command->request, &command->ctl, APPLY_LEVEL_UNKNOWN, NULL);
     assert_int_equal(command->compose->result, 0);
     return true;
 }
@@ -448,8 +447,8 @@ static json_t *get_application(void)
     NAME_MAP_FOREACH (struct compose_unit, unit, &applied->compose->edit.after)
         json_array_append_new(units, json_string(unit->name));
     return json_pack("{s:s, s:s, s:s, s:s, s:o}", "id", "1", "name", "shop", "directory",
-                     applied->files.directories.items[0], "repository", applied->compose->marks, "units",
-                     units);
+                     applied->request.files.directories.items[0], "repository", applied->compose->marks,
+                     "units", units);
 }
 
 static json_t *get_credentials(void)
