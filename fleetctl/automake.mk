@@ -47,6 +47,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/docker.c fleetctl/convert/docker.h \
 	fleetctl/convert/draft.c fleetctl/convert/draft.h \
 	fleetctl/convert/drift.c fleetctl/convert/drift.h \
+	fleetctl/convert/final_check.c fleetctl/convert/final_check.h \
 	fleetctl/convert/fleet_keys.c fleetctl/convert/fleet_keys.h \
 	fleetctl/convert/image.c fleetctl/convert/image.h \
 	fleetctl/convert/keys.c fleetctl/convert/keys.h \

@@ -10,6 +10,7 @@
 #include "fleetctl/convert/direct.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/drift.h"
+#include "fleetctl/convert/final_check.h"
 #include "fleetctl/convert/fleet_keys.h"
 #include "fleetctl/convert/keys.h"
 #include "fleetctl/convert/links.h"
@@ -21,7 +22,6 @@
 #include "fleetctl/convert/proxy.h"
 #include "fleetctl/convert/routes.h"
 #include "fleetctl/convert/variables.h"
-#include "units/check.h"
 #include "units/quadlet/quadlet.h"
 #include "units/xfleet.h"
 
@@ -137,56 +137,13 @@ static void note_top_level(struct project *p, struct draft *top)
     keys_note_unused(top, p->root, "");
 }
 
-/* Checks the service's file 'name' as the cluster does. 'without' is an option of [X-Fleet] to leave out, or
- * NULL. */
-static int check_service(struct draft *d, const char *name, const char *without, struct err *err)
-{
-    const struct project_file *written = name_map_get(&d->project->files, name);
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    _cleanup_(freep) char *unit = quadlet_service_name(name, NULL);
-    const int r = unit_file_parse(written->content.text, written->content.size, &file, err);
-
-    if (r < 0)
-        return r;
-    file->notation = d->project->notation;
-    unit_file_add(file, QUADLET_SECTION, QUADLET_FILE_OPTION, name);
-    if (without != NULL)
-        unit_file_remove(file, XFLEET_SECTION, without);
-    return unit_check(unit, file, err);
-}
-
-/* Tries the file without each key of x-fleet. The cause of the refusal is the key without which the file
- * passes, or else one without which it has another fault, or else the service as a whole. */
-static struct position find_cause(struct draft *d, const char *name, const struct err *refusal)
-{
-    const struct node *cures = NULL, *alters = NULL;
-
-    NODE_FOREACH (key, node_child(d->node, "x-fleet")) {
-        struct err err = {0};
-
-        if (check_service(d, name, key->key, &err) == 0)
-            cures = key;
-        else if (!streq(err.text, refusal->text))
-            alters = key;
-    }
-    if (cures != NULL)
-        return cures->at;
-    return alters != NULL ? alters->at : d->node->at;
-}
-
-/* The cluster's own check has the last word, so that exit status 0 means that it accepts the file. */
 static void write_service(struct draft *d)
 {
-    struct project *p = d->project;
-    const char *name = project_text(p, "%s%s.container", d->name, d->has_replicas ? "@" : "");
-    struct err err = {0};
+    const char *name = project_text(d->project, "%s%s.container", d->name, d->has_replicas ? "@" : "");
 
     draft_write(d, name);
-    if (check_service(d, name, NULL, &err) == 0)
-        return;
-    draft_note(d, NOTE_BLOCKER, find_cause(d, name, &err), "%s%s",
-               p->is_direct ? "" : project_text(p, "%s needs an edit: ", name), err.text);
-    draft_write(d, name);
+    if (!final_check(d, name))
+        draft_write(d, name); /* With the blocker as a comment. */
 }
 
 typedef void step_fn(struct draft *d);

@@ -49,15 +49,10 @@ void draft_add_input(struct draft *d, const char *path, const char *value)
         strlist_take(&d->inputs, xasprintf("%zu:%s %zu:%s\n", strlen(path), path, strlen(value), value));
 }
 
-void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
+void draft_add_note(struct draft *d, enum note_kind kind, struct position at, const char *text)
 {
     struct project *p = d->project;
-    const char *text;
-    va_list ap;
 
-    va_start(ap, format);
-    text = passwords_mask(p, project_keep(p, notation_vformat(p->notation, format, ap)));
-    va_end(ap);
     if (p->is_direct && d->node != NULL && name_map_get(&p->services, d->node->key) == d)
         text = project_text(p, "service %s: %s", d->node->key, text);
     text = project_keep(p, utf8_plain(project_text(p, "%s: %s", project_where(p, at), text), NOTE_MAX));
@@ -68,6 +63,18 @@ void draft_note(struct draft *d, enum note_kind kind, struct position at, const 
                      text);
     name_set_add(&d->lines[IN_COMMENT],
                  project_text(p, "# %s%s.", kind == NOTE_BLOCKER ? "ERROR: " : "", text));
+}
+
+void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
+{
+    struct project *p = d->project;
+    const char *text;
+    va_list ap;
+
+    va_start(ap, format);
+    text = project_keep(p, notation_vformat(p->notation, format, ap));
+    va_end(ap);
+    draft_add_note(d, kind, at, passwords_mask(p, text));
 }
 
 static bool reveals_password(struct draft *d, struct position at, const char *option, const char *text)

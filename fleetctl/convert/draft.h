@@ -90,6 +90,9 @@ void draft_add_input(struct draft *d, const char *path, const char *value);
 void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
+/* The same for a text that surely has no password. draft_note() masks all that looks like one. */
+void draft_add_note(struct draft *d, enum note_kind kind, struct position at, const char *text);
+
 /* The service that stands for all that share a machine with 'd'; and a way to make two services share one. */
 struct draft *draft_anchor(struct draft *d);
 void draft_colocate(struct draft *a, struct draft *b);

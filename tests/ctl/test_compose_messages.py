@@ -44,6 +44,14 @@ def test_compose_message_leaves_the_users_words_alone(b: Bench) -> None:
         assert f"x-fleet: {{UpdateWatchSec: {value}}}: expected" in verify(b, service({"UpdateWatchSec": value}))[1]
 
 
+def test_compose_message_masks_the_users_password_and_not_the_example(b: Bench) -> None:
+    for key, value in (("PublishPassword", '"admin:s3cret"'), ("PublishPassword", "S3cret-s3cret"),
+                       ("HealthCheck", '"http://admin:s3cret@localhost/"'), ("Labels", '"token=s3cret:a b"')):
+        code, said = verify(b, service(SITE | {key: value}))
+        assert code == 1 and "s3cret" not in said, said
+    assert "expected KEY=VALUE, as in" in verify(b, service({"Prefer": "ssd"}))[1]
+
+
 def test_compose_message_names_the_users_files_and_keys(b: Bench) -> None:
     for source, name in (("./my files", "./my files/.env"), ("../up", "../up/.env")):
         said = verify(b, service({}, f'volumes: ["{source}:/conf:ro"]'), {f"{source}/.env": "A=1"})[1]
@@ -68,7 +76,7 @@ FAULTS: list[tuple[dict[str, str], str]] = [
         "OverrideHostUnit": "maybe", "Conflicts": '"a.service,b.service"', "RemoveAfterSec": "1h",
         "HealthCheck": '"https://localhost/"', "Publish": '"https://a.test 80 81"'}.items()),
     *((SITE | {key: value}, "expose: [80]") for key, value in {
-        "PublishAllow": '"/admin 192.0.2.1/24"', "PublishRedirect": '"a b c"'}.items()),
+        "PublishAllow": '"/admin 192.0.2.1/24"', "PublishPassword": '"/admin Staff!"', "PublishRedirect": '"a b c"'}.items()),
     ({"Publish": '"https://a.test"'}, "init: true"),
     ({"Needs": '"db:localhost"'}, "init: true"),
     ({"Announce": '"80 81"', "DynamicPort": "yes"}, "init: true"),
@@ -85,7 +93,7 @@ def test_compose_remedy_can_be_pasted(b: Bench) -> None:
     for fleet, keys in FAULTS:
         _, said = verify(b, service(fleet, keys))
         settings = SETTING.findall(said)
-        remedies = [(key, value) for key, value in settings if value.strip('"') not in fleet.get(key, "")]
+        remedies = [(key, value) for key, value in settings if value.strip('"') not in (fleet.get(key, "") + "***")]
         assert remedies and len(settings) == said.count("x-fleet: {"), (fleet, keys, said)
         for key, value in remedies:
             replaced = {"ExecHealthCheck": "HealthCheck", "MachineMetadata": "MachineID"}.get(key)
