@@ -84,7 +84,7 @@ def test_compose_edit_needs_the_option_of_its_finding(b: Bench) -> None:
             ("expose: [80]", "volumes: [/srv/old:/old]", "--force", "the destroyed old.service has left in /srv/old on node2"),
             ("  web:", "  www:", "--prune", "line 3: service www: shop-web.service is replaced by shop-www.service"),
             ("", "", "--update-credentials", "line 9: service db: POSTGRES_PASSWORD differs")]:
-        for words in ([], ["--force"], ["--prune"], ["--update-credentials"]):
+        for words in [other.split() for other in ("", "--force", "--prune", "--update-credentials")]:
             edit(b, responses | (left if "/srv/old" in new else {}), SHOP.replace(old, new), password_differs=old == "")
             code, _, err = b.run("apply", "--no-block", *words, "shop/compose.yaml")
             if words == [option]:
