@@ -175,7 +175,7 @@ void guard_volume_files(struct guard *g)
                                     "the volume %s gets other driver_opts, which count only on a machine "
                                     "that does not have it yet",
                                     name),
-                         "undo that, or use --force");
+                         volume->is_from_compose ? "undo that, or use --force" : "undo that");
         else if (!edit_volume_keeps(volume, "Label=*"))
             guard_add(g, (struct finding){.severity = SEVERITY_WARNING,
                                           .unit = volume->unit,

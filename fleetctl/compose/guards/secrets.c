@@ -85,13 +85,15 @@ static bool has_new_outline(struct guard *g, const struct edit_secret *secret)
 static void check_outline(struct guard *g, const struct edit_secret *secret)
 {
     const char *name = name_map_name(secret);
-    struct finding finding = about(
-        secret,
-        guard_text(g, "%s has changed, but keeps the cluster's value, because %s", secret->target,
-                   secret->gap),
-        guard_text(g, "set all its variables, or run fleetctl set-credential %s, and use --force", name));
+    struct finding finding = about(secret,
+                                   guard_text(g, "%s has changed, but keeps the cluster's value, because %s",
+                                              secret->target, secret->gap),
+                                   "set all its variables");
 
     finding.overruled_by = guard_consent_to_loss(g);
+    if (finding.overruled_by == CONSENT_FORCE)
+        finding.remedy =
+            guard_text(g, "%s, or run fleetctl set-credential %s, and use --force", finding.remedy, name);
     if (has_new_outline(g, secret))
         guard_add(g, finding);
     else if (secret->is_expected)

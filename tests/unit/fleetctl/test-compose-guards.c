@@ -71,6 +71,7 @@ static const struct row {
     const char *url, *path, *as; /* The second command has another repository or file, or is a preview. */
     bool is_destroyed;           /* The units are gone, and their data is left. */
     bool is_forced;
+    bool is_converted;  /* The stored units have no record of a Compose file. */
     bool is_plain_unit; /* The stored db is no container. */
 } rows[] = {
     /* ---- good edits ---- */
@@ -118,6 +119,7 @@ static const struct row {
      ENV(PASSWORD ", " PGDATA ", COLOR: red"),
      NO_VALUE "|" NO_VALUE,
      .env = ""},
+    {.name = "the first file after a conversion", SHOP(BOTH), "", .is_converted = true},
     {.name = "a preview", SHOP(BOTH), "", .as = "pr-1"},
     {.name = "a placement, which only the leader can judge",
      DB("x-fleet: {" MIRROR ", MachineMetadata: disk=ssd}"),
@@ -161,6 +163,10 @@ static const struct row {
     {.name = "other driver_opts",
      PROJECT("shop", BOTH, "data: {driver_opts: {type: tmpfs, device: tmpfs}}"),
      "volume-files --force shop-db.service: the volume data gets other driver_opts*"},
+    {.name = "other driver_opts for a converted volume",
+     PROJECT("shop", BOTH, "data: {driver_opts: {type: tmpfs, device: tmpfs}}"),
+     "volume-files error *: undo that",
+     .is_converted = true},
     {.name = "other labels of a volume",
      PROJECT("shop", BOTH, "data: {labels: {a: b}}"),
      "volume-files warning *keeps its old labels"},
@@ -336,6 +342,11 @@ static const struct row {
     {.name = "--force for a claim accepts no loss",
      DB("image: postgres:18"),
      CLAIMED "|databases error *until you have a dump",
+     .url = "rival/site",
+     .is_forced = true},
+    {.name = "--force for a claim accepts no other URL",
+     WEB("environment: {URL: 'postgres://shop:${NO_PASSWORD}@db/b'}"),
+     CLAIMED "|changed-secrets error *: set all its variables",
      .url = "rival/site",
      .is_forced = true},
     {.name = "a claim names the lines that go",
@@ -554,6 +565,9 @@ static void judge(const struct row *row, struct findings *ret)
     assert_true(survey(&first, NULL, "compose.yaml", row->more_before != NULL));
     if (row->image_before != NULL)
         record_image(first.compose, row->image_before);
+    if (row->is_converted)
+        NAME_MAP_FOREACH (struct compose_unit, unit, &first.compose->edit.after)
+            record_remove(unit->file);
     current = row;
     applied = &first;
 
@@ -566,6 +580,12 @@ static void judge(const struct row *row, struct findings *ret)
     if (is_complete)
         guards_judge(&second.compose->edit, GUARDS_OF_UNITS, ret);
     applied = NULL;
+}
+
+static void assert_remedy_works(const struct finding *finding)
+{
+    if (finding->remedy != NULL && strstr(finding->remedy, "--force") != NULL)
+        assert_true((finding->overruled_by & CONSENT_FORCE) != 0);
 }
 
 static void an_edit_has_its_findings(void **state)
@@ -582,6 +602,7 @@ static void an_edit_has_its_findings(void **state)
         _cleanup_(freep) char *line = describe(&findings.items[i]);
 
         printf("%s\n", line);
+        assert_remedy_works(&findings.items[i]);
         is_as_expected = is_as_expected && fnmatch(patterns.items[i], line, 0) == 0;
     }
     if (!is_as_expected)
