@@ -139,8 +139,11 @@ static int write_directory(const struct ctl_options *o, char *directory, const s
         return r;
     for (char *slash = directory; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
         *slash = '\0';
-        mkdir(directory, 0755); /* After a failure, the files cannot be created. */
+        if (r >= 0 && mkdir(directory, 0755) < 0 && errno != EEXIST)
+            r = err_set(err, -errno, "cannot create %s: %s", directory, strerror(errno));
     }
+    if (r < 0)
+        return r;
     r = (r > 0 ? replace : create)(directory, addon->settings_path, settings, err);
     return r < 0 ? r : create(directory, ADDON_MARKER, marker, err);
 }

@@ -58,6 +58,7 @@ def test_add_writes_only_settings(b: Bench) -> None:
     assert Path(b.folder, "hello/hello.env").read_text() == "URL=mine\n"
     b.expect(["add", "publish", "hello"], 1, "", ["is the directory of add-on hello"])
     b.expect(["add", "nothing"], 1, "", ['no add-on "nothing"', "publish"])
+    b.expect(["add", "publish", "hello/hello.env/a/b"], 1, "", ["cannot create hello/hello.env/a: Not a directory"])
     b.file("copy/haproxy.cfg", "")
     b.file("copy/web.service", SERVICE)
     b.expect(["add", "publish", "copy"], 1, "", ["web.service haproxy.cfg"])
