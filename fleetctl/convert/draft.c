@@ -94,7 +94,7 @@ void draft_add(struct draft *d, struct position at, enum draft_section section, 
 
     if (!streq(plain, value) || value[0] == '\0' || strchr("\\ ", value[strlen(value) - 1]) != NULL)
         project_fail(d->project, at,
-                     "the value for %s= is empty, has a control character, or ends in a blank or backslash",
+                     "the value for `%s=` is empty, has a control character, or ends in a blank or backslash",
                      option);
     else if (project_spend(d->project, at, strlen(value)))
         name_set_add(&d->lines[section], project_text(d->project, "%s=%s", option, value));

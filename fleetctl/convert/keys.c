@@ -131,7 +131,7 @@ static void add_runtime(struct draft *d, struct node *item)
 {
     if (!matches_any(node_text(d->project, item), "runc crun io.containerd.runc.v2"))
         draft_note(d, NOTE_BLOCKER, item->at,
-                   "runtime has no equivalent: use `AddDevice=` or GlobalArgs=--runtime=, and choose the "
+                   "runtime has no equivalent: use AddDevice= or `GlobalArgs=--runtime=`, and choose the "
                    "machines with `MachineMetadata=`");
 }
 

@@ -146,7 +146,8 @@ void project_fail(struct project *p, struct position at, const char *format, ...
 
     va_start(ap, format);
     if (p->error == NULL)
-        p->error = project_text(p, "%s: %s", project_where(p, at), project_keep(p, xvasprintf(format, ap)));
+        p->error = project_text(p, "%s: %s", project_where(p, at),
+                                project_keep(p, notation_vformat(p->notation, format, ap)));
     va_end(ap);
 }
 

@@ -161,6 +161,7 @@ const char *project_prefixed(struct project *p, const char *name);
 /* "PROJECT-TEXT", with a number if another thing of this kind has that name. */
 const char *project_name(struct project *p, const char *kind, const char *text);
 
+/* The format may have the marks of units/notation.h. */
 void project_fail(struct project *p, struct position at, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

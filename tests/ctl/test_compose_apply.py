@@ -98,7 +98,7 @@ def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
                      ("x-fleet: {Publish: a.test}", "needs a URL"),
                      ("x-fleet: {Publish: 'https://a.test'}", '{Publish: "https://a.test 8080"}'),
                      ("x-fleet: {UpdateWatchSec: soon}", "service web"), ("x-fleet: [Sticky=yes]", "needs a mapping"),
-                     ('x-fleet: {Labels: "a=b\\n[Service]"}', "control character"),
+                     ('x-fleet: {Labels: "a=b\\n[Service]"}', "for Labels in x-fleet is empty, has a control character"),
                      ("x-Fleet: {Sticky: yes}", "no effect here"), ("deploy: {x-fleet: {Sticky: yes}}", "no effect here"),
                      ("ports: ['192.0.2.1:80:80']", "add MachineID in x-fleet")):
         code, _, err = run(b, "apply", f"services:\n  web:\n    image: web\n    {key}\n",
