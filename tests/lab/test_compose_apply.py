@@ -79,48 +79,15 @@ def test_a_release_restarts_only_what_has_changed(cluster: Cluster) -> None:
 
 
 def check_refusals(project: Project) -> None:
+    """The real programs obey a guard and the leader. tests/unit/fleetctl/test-compose-guards.c has the other edits."""
     good = project.file
-    db, web = good["services"]["db"], good["services"]["web"]
-    moved, lost = 'mount a volume with "name: systemd-edits-data"', "it loses the secret"
-
-    cases: list[tuple[dict[str, Any], str]] = [
-        *(({"db": db | {"volumes": [*mounts, "logs:/logs"]}}, moved)
-          for mounts in ([], ["other:/data"], ["data:/srv"], ["data:/data:ro"], ["/data"], ["./rows:/data"], ["/srv/x:/data"],
-                         [{"type": "tmpfs", "target": "/data"}])),
-        ({"db": db | {"volumes": ["logs:/data", "data:/logs"]}}, moved),
-        ({"db": db | {"tmpfs": "/data/pg"}}, "hides a part"),
-        ({"db": db | {"environment": db["environment"] | {"PGDATA": "/data/18"}}}, "no longer name /data/pg"),
-        ({"db": db | {"command": "serve --datadir /srv"}}, "new data directory /srv"),
-        ({"db": db | {"image": db["image"].replace(":17", ":18")}}, "mysql-lab:17 has written its data"),
-        ({"db": db | {"entrypoint": "serve --datadir /srv"}}, "new data directory /srv"),
-        ({"db": db | {"volumes": [*db["volumes"], "/srv:/data/pg:ro"]}}, "hides a part"),
-        ({"db": db | {"deploy": {"mode": "replicated-job"}, "x-fleet": {}}}, "x-fleet: {Sticky: yes}"),
-        ({"web": web | {"volumes": ["/var/lib//containers/./storage/volumes/systemd-edits-data/_data:/a"]}}, "the data of db"),
-        ({"db": db | {"scale": 2, "x-fleet": {}}}, "its replicas write"),
-        ({"db": db | {"x-fleet": {}}}, 'it loses x-fleet: {MirrorIntervalSec: "1h"}'),
-        ({"db": db | {"x-fleet": {"Sticky": "no"}}}, "without its data"),
-        ({"db": db | {"x-fleet": db["x-fleet"] | {"MachineMetadata": "disk=ssd"}}}, "machines that fit"),
-        ({"db": None, "pg": db | {"x-fleet": db["x-fleet"] | {"MachineOf": "web"}}}, "away from the data"),
-        ({"web": web | {"volumes": ["data:/data"]}}, "has the data of db"),
-        ({"db": None, "pg": db | {"volumes": ["other:/data", "logs:/logs"]}}, moved),
-        ({"db": None, "pg": db | {"environment": db["environment"] | {"PASSWORD": "s3cret-new"}}}, lost),
-        ({"db": db | {"environment": {"PGDATA": "/data/pg"}}}, lost),
-        ({"db": db | {"environment": db["environment"] | {"PASSWORD": ""}}}, lost),
-        ({"web": web | {"environment": {"URL": "postgres://db:8080/a"}}}, "--update-credentials"),
-        ({"web": web | {"environment": {"URL": "postgres://shop:${NO_PASSWORD}@db:8080/b"}}}, "NO_PASSWORD is not set"),
-        ({"web": web | {"environment": web["environment"] | {"COLOR": "${COLOR}"}}}, "${COLOR:-DEFAULT}"),
-    ]
-    for edit, why in cases:
-        project.file = good | {"services": {name: keys for name, keys in (good["services"] | edit).items() if keys}}
+    db = good["services"]["db"]
+    for keys, why in (({"volumes": ["other:/data", "logs:/logs"]}, 'mount a volume with "name: systemd-edits-data"'),
+                      ({"x-fleet": db["x-fleet"] | {"MachineMetadata": "disk=ssd"}}, "machines that fit")):
+        project.file = good | {"services": good["services"] | {"db": db | keys}}
         project.run(f"{APPLY} --prune", 1, why, "compose.yaml: line ")
-    for services in ({"web": web, "pg": db}, {"web": web | {"scale": 2}, "db": db}, {"web": web, "db": db | {"profiles": ["x"]}}):
-        project.file = good | {"services": services}
-        project.run(f"{APPLY} --force", 1, "use --prune")
     project.file = good | {"volumes": good["volumes"] | {"data": {"driver_opts": {"type": "tmpfs", "device": "tmpfs"}}}}
     project.run(APPLY, 1, "other driver_opts")
-    project.file = good | {"name": "store"}
-    project.run(APPLY, 1, 'write "name: edits"')
-    project.run(f"mkdir sub; mv compose.yaml sub; cd sub; DB_PASSWORD=s3cret-one {APPLY}", 1, 'write "name: edits"')
     project.file = good
     project.run(f"mkdir ../rival; cp compose.yaml ../rival; cd ../rival; {GIT.format('rival/site')}; {APPLY} --prune", 1,
                 "of another repository")
@@ -214,7 +181,7 @@ def test_defaults_and_new_names_change_nothing_in_silence(cluster: Cluster) -> N
     project.run(APPLY, 1, "it was applied with MODE")
     project.run(f"rm web.env; MODE=live {APPLY}", 1, "it was applied with web.env")
     project.write("web.env", "COLOR=red\n")
-    assert "--force" not in project.run(f"COMPOSE_PROJECT_NAME=loud {APPLY} --force", 1, "quiet-db.service")
+    project.run(f"COMPOSE_PROJECT_NAME=loud {APPLY} --force", 1, "quiet-db.service", "no option overrules")
 
     services["pg"] = services.pop("db")
     project.apply("--prune", starts="pg web", before="MODE=live")
@@ -255,9 +222,7 @@ def test_the_data_of_a_pruned_service_stays_guarded(cluster: Cluster) -> None:
     project.file["services"] = {"web": web}
     project.apply("--prune")
     gets = "it gets the data that the destroyed back-db.service has left in"
-    for edit, why in (({"db": db | {"image": db["image"].replace(":17", ":18")}}, f"{gets} the volume systemd-back-data"),
-                      ({"pg": db | {"environment": {"PASSWORD": "s3cret-new"}}}, gets),
-                      ({"web": web | {"volumes": ["/srv/back:/srv"]}}, f"{gets} /srv/back"),
+    for edit, why in (({"web": web | {"volumes": ["/srv/back:/srv"]}}, f"{gets} /srv/back"),
                       ({"db": db | {"volumes": ["other:/data", *db["volumes"][1:]]}}, "it returns without the data")):
         project.file["services"] = {"web": web} | edit
         project.run(APPLY, 1, why, "use --force")
