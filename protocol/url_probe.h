@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An entry host's request to its own proxy (HOST_QUESTION_URL). The answer is {"status": N}: the status of
- * the response, or one of the numbers below. */
+ * the response, or one of the numbers below.
+ *
+ * A query with routes is a visit of a proxy or a copy on the host. Its status is one of
+ * units/health/url_response.h, and "redirected" is true if that is not the first response. */
 #pragma once
 
 #include <stdint.h>
 
 #define URL_PROBE_MS       10000u /* The least wait. A proxy tries to reach an instance for some seconds. */
+#define URL_PROBE_MIN_MS   100u   /* The least wait of a visit. */
 #define URL_PROBE_MAX_MS   60000u /* As long as the add-on's proxy lets a visitor wait. */
 #define URL_PROBE_REPLY_MS 5000u  /* Beyond the wait, for the host's reply. */
 
@@ -22,5 +26,12 @@ static inline uint64_t url_probe_wait_ms(uint64_t asked_ms)
 {
     if (asked_ms < URL_PROBE_MS)
         return URL_PROBE_MS;
+    return asked_ms < URL_PROBE_MAX_MS ? asked_ms : URL_PROBE_MAX_MS;
+}
+
+static inline uint64_t url_visit_wait_ms(uint64_t asked_ms)
+{
+    if (asked_ms < URL_PROBE_MIN_MS)
+        return URL_PROBE_MIN_MS;
     return asked_ms < URL_PROBE_MAX_MS ? asked_ms : URL_PROBE_MAX_MS;
 }

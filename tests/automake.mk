@@ -19,7 +19,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-checkout tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
-	tests/fuzz/fuzz-build tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
+	tests/fuzz/fuzz-build tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url tests/fuzz/fuzz-visit
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer
 else
@@ -83,6 +83,7 @@ SIMULATOR = \
 	tests/sim/sim-message.c \
 	tests/sim/sim-names.c \
 	tests/sim/sim-net.c \
+	tests/sim/sim-pages.c tests/sim/sim-pages.h \
 	tests/sim/sim-podman.c \
 	tests/sim/sim-ports.c \
 	tests/sim/sim-prober.c \
@@ -116,6 +117,7 @@ SIMULATOR = \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \
+	tests/sim/swarm/law-urls.c tests/sim/swarm/sites.c tests/sim/swarm/sites.h \
 	tests/sim/swarm/law-values.c \
 	tests/sim/swarm/reboots.c \
 	tests/sim/swarm/run.c \

@@ -21,6 +21,8 @@ units_libunits_a_SOURCES = \
 	units/files/path_warnings.c \
 	units/health/health.c units/health/health.h \
 	units/health/target.c units/health/target.h \
+	units/health/url_response.c units/health/url_response.h \
+	units/health/visit.c units/health/visit.h \
 	units/health/warning.c \
 	units/instances.c units/instances.h \
 	units/grants.c units/grants.h \

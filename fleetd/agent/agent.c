@@ -18,6 +18,7 @@
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/health/serving.h"
+#include "fleetd/agent/health/urls.h"
 #include "fleetd/agent/jobs/clock_watch.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -137,6 +138,7 @@ static void want_one(struct agent *agent, const Fleet__ShareUnit *wanted)
     if (unit == NULL)
         unit = agent_unit_new(agent, wanted->name);
     agent_timer_want(agent, unit, wanted);
+    urls_want(agent, unit, wanted);
     unit->token = wanted->token;
     unit->stop_ms = wanted->stop_ms;
     unit->legacy = wanted->legacy;
@@ -495,6 +497,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     agent->loop = loop;
     agent->callbacks = callbacks;
     agent->data = data;
+    agent->own_address = config->own_address;
     agent->directory = without_slashes(config->units_directory);
     agent->credentials_directory = xstrdup(config->credentials_directory);
     agent->links = links_directory(config->user_bus);
@@ -563,6 +566,7 @@ void agent_close(struct agent *agent, void (*done)(void *data), void *data)
     agent->done_data = data;
     agent->open_parts = 3 + agent->why_works + agent_runs_close(agent) + (agent->clock_watch != NULL);
     agent->open_parts += prepare_close(agent) + serving_close(agent);
+    urls_close(agent);
     systemd_start_halfway(agent);
     agent_records_flush(&agent->records);
     systemd_calls_deliver(agent);

@@ -97,6 +97,9 @@ void agent_set_ports(struct agent *agent, unsigned first, unsigned last);
 int agent_prepare(struct agent *agent, const Fleet__ShareUnit *wanted, struct err *err);
 void agent_cancel_preparation(struct agent *agent, const char *name);
 
+/* Requests the unit's published URLs from its copy once more. The unit's report has the responses. */
+void agent_ask_urls(struct agent *agent, const Fleet__UrlOrder *order);
+
 /* Pulls the image of a request HOST_QUESTION_PULL. on_tag() is called once, perhaps inside this call. */
 void agent_resolve_tag(struct agent *agent, const Fleet__HostRequest *request);
 /* The session has ended: on_tag() is not called for its requests. */

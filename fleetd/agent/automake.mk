@@ -50,6 +50,9 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/health/serving.c fleetd/agent/health/serving.h \
 	fleetd/agent/health/start_arguments.h \
 	fleetd/agent/health/status.h fleetd/agent/health/step.c \
+	fleetd/agent/health/url_fetch.c fleetd/agent/health/url_fetch.h \
+	fleetd/agent/health/url_watch.c fleetd/agent/health/url_watch.h \
+	fleetd/agent/health/urls.c fleetd/agent/health/urls.h \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \
 	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \

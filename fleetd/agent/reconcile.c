@@ -14,6 +14,7 @@
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/health/serving.h"
+#include "fleetd/agent/health/urls.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/run_update.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -133,6 +134,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     systemd_runs_fill_report(agent, unit, &report);
     surge_fill_report(unit, &report);
     serving_fill_report(agent, message);
+    urls_fill_report(agent, unit, &report);
     state_check_fill_report(unit, &report);
     prepare_fill_report(unit, message);
     each(message, data);
@@ -301,11 +303,14 @@ static void reports_flush(struct agent *agent)
                       systemd_runs_is_asked(unit)))
             continue; /* Its states or the reason of its error will follow. */
         serving_review(agent, unit);
+        urls_review(agent, unit);
         agent_unit_clear_unreported(agent, unit);
         agent_report_unit(agent, unit, gone, agent->callbacks->on_report, agent->data);
         next = agent->unreported; /* The callback may have changed the list. */
-        if (gone && is_gone(unit))
+        if (gone && is_gone(unit)) {
+            urls_forget(agent, unit->name);
             agent_unit_free(agent, unit);
+        }
     }
     if (!agent->closing)
         agent_runs_report_left(agent, false, agent->callbacks->on_report, agent->data);

@@ -17,6 +17,7 @@
 #include <utlist.h>
 #include <uv.h>
 
+#include "base/name_map.h"
 #include "fleetd/agent/agent.h"
 #include "fleetd/agent/containers/host.h"
 #include "fleetd/agent/files/dropin.h"
@@ -320,9 +321,11 @@ struct agent {
     struct port_pool port_pool;
     struct private_ports private_ports;
     struct surge *surges;
-    struct serving *serving;            /* health/serving.h; NULL: this host probes no units. */
-    struct run_question *run_questions; /* systemd is asked how these runs have failed. */
-    struct local_unit *units;           /* uthash by name. */
+    struct serving *serving;                /* health/serving.h; NULL: this host probes no units. */
+    struct name_map asked_units;            /* health/urls.h */
+    const char *(*own_address)(void *data); /* As in struct agent_config. */
+    struct run_question *run_questions;     /* systemd is asked how these runs have failed. */
+    struct local_unit *units;               /* uthash by name. */
     struct local_unit *dirty, *unreported, *preparing;
     struct local_unit *timers; /* Those that have a file. */
     uint64_t gate_count;

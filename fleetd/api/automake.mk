@@ -124,7 +124,9 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/timers.c \
 	fleetd/api/units/units.c \
 	fleetd/api/units/proxies.c fleetd/api/units/proxies.h \
-	fleetd/api/units/url_probes.c \
+	fleetd/api/units/url_probes.c fleetd/api/units/url_probes.h \
+	fleetd/api/units/url_queries.c fleetd/api/units/url_queries.h \
+	fleetd/api/units/url_visits.c \
 	fleetd/api/units/urls.c fleetd/api/units/urls.h \
 	fleetd/api/units/wait.c fleetd/api/units/wait.h
 fleetd/api/openapi.$(OBJEXT): data/openapi.inc

@@ -149,6 +149,11 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/needs_gate.c fleetd/scheduler/rollouts/needs_gate.h \
 	fleetd/scheduler/rollouts/port_pause.c fleetd/scheduler/rollouts/port_pause.h \
+	fleetd/scheduler/rollouts/urls_before.c fleetd/scheduler/rollouts/urls_before.h \
+	fleetd/scheduler/urls/order.c fleetd/scheduler/urls/order.h \
+	fleetd/scheduler/urls/responses.c fleetd/scheduler/urls/responses.h \
+	fleetd/scheduler/urls/served_sites.c fleetd/scheduler/urls/served_sites.h \
+	fleetd/scheduler/urls/verdict.c fleetd/scheduler/urls/verdict.h \
 	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
 	fleetd/scheduler/rollouts/retry.c fleetd/scheduler/rollouts/retry.h \
 	fleetd/scheduler/rollouts/rollback_group.c fleetd/scheduler/rollouts/rollback_group.h \

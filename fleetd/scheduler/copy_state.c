@@ -141,6 +141,24 @@ bool copy_has_late_surge(const struct scheduler_report *report, uint64_t generat
     return copy_is_behind(report, generation) && report->details->late_surge == generation;
 }
 
+struct url_response copy_url_response(const struct scheduler_report *report, size_t index)
+{
+    if (report == NULL || index >= report->details->url_count)
+        return (struct url_response){.status = URL_STATUS_NONE};
+    return report->details->urls[index];
+}
+
+bool copy_has_url_order(const struct scheduler_report *report, uint64_t number)
+{
+    return report != NULL && report->details->url_order >= number;
+}
+
+bool copy_has_proven_surge(const struct scheduler_report *report)
+{
+    return report != NULL && report->details->surge_hash != NULL &&
+           streq(report->details->surge_hash, report->hash) && !report->details->surge_lacks_url;
+}
+
 /* ---- generations ---- */
 
 bool copy_has_reached(const struct scheduler_report *report, uint64_t generation)

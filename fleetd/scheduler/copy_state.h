@@ -56,8 +56,15 @@ uint32_t copy_unserved_ports(const struct scheduler_report *report, uint32_t por
 bool copy_lacks_port(const struct scheduler_report *report, const struct registry_unit *unit);
 /* The copy is active, and lacks none of its own ports. scheduler_is_ready_on() also asks its pod. */
 bool copy_is_ready(const struct scheduler_report *report, const struct registry_unit *unit);
-/* The surge copy for this generation has not served a port within TimeoutStartSec=. */
+/* The surge copy for this generation has not served a port or a URL within TimeoutStartSec=. */
 bool copy_has_late_surge(const struct scheduler_report *report, uint64_t generation);
+
+/* The response for the URL with this index in the reported revision. */
+struct url_response copy_url_response(const struct scheduler_report *report, size_t index);
+/* The responses reflect the UrlOrder with this number, or a later one. */
+bool copy_has_url_order(const struct scheduler_report *report, uint64_t number);
+/* A surge copy of the reported revision has passed its URLs, and serves the clients. */
+bool copy_has_proven_surge(const struct scheduler_report *report);
 
 /* ---- generations ---- */
 

@@ -18,6 +18,7 @@ enum proposal_kind {
     PROPOSAL_TIMER_JOBS, /* Jobs of timers that are loaded or started again (jobs/timer_jobs.h). */
     PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */
     PROPOSAL_SERVED,     /* Ports that have served (discovery/served_ports.h). */
+    PROPOSAL_SITES,      /* Sites that are served (urls/served_sites.h). */
     PROPOSAL_PORTS,      /* Dynamic ports of copies (discovery/ports.h). */
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
     PROPOSAL_ROUTES,     /* The route table, and restarts of the units that load it (discovery/routes.h). */
@@ -56,6 +57,7 @@ enum effect_kind {
     /* Send machine_id the task 'move_task' of the move 'move_id'; 'text' is the id of its stream. Then call
      * mover_take_reply() and mirrors_take_reply() with 'request'. */
     EFFECT_MOVE_TASK,
+    EFFECT_ASK_URLS,   /* Send machine_id a UrlOrder for names[0], with the number 'request'. */
     EFFECT_RUNS_NOTED, /* Tell machine_id that the registry has its runs 'invocations'. */
     EFFECT_LOG, /* Write 'text' to the journal: a decision that was carried out. It is about machine_id and
                    names[0], if these are set. */

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/shared_texts.h"
 #include "protocol/private_ports.h"
+#include "units/publish.h"
 
 /* A field that has the same name and type in the message and in the stored report. */
 struct field {
@@ -51,11 +52,9 @@ static const struct field detail_texts[] = {
 };
 
 static const struct field detail_numbers[] = {
-    {DETAIL(late_surge), sizeof(uint64_t)},
-    {DETAIL(deferred), sizeof(uint64_t)},
-    {DETAIL(restarted_wall_ms), sizeof(uint64_t)},
-    {DETAIL(credentials_since), sizeof(uint64_t)},
-    {0},
+    {DETAIL(late_surge), sizeof(uint64_t)},        {DETAIL(url_order), sizeof(uint64_t)},
+    {DETAIL(deferred), sizeof(uint64_t)},          {DETAIL(restarted_wall_ms), sizeof(uint64_t)},
+    {DETAIL(credentials_since), sizeof(uint64_t)}, {0},
 };
 
 static const struct report_details no_details = REPORT_NO_DETAILS;
@@ -76,6 +75,7 @@ void report_done(struct scheduler_report *report)
     free(details->ports.items);
     free(details->surge_hash);
     free(details->surge_ports.items);
+    free(details->urls);
     free((void *)details);
 }
 
@@ -145,7 +145,33 @@ static bool surge_equals(const struct report_details *details, const Fleet__Surg
     if (details->surge_hash == NULL || message == NULL)
         return details->surge_hash == NULL && message == NULL;
     return text_equals(details->surge_hash, message->hash, REPORT_WORD_MAX) &&
-           ports_equal(&details->surge_ports, message->ports, message->n_ports);
+           ports_equal(&details->surge_ports, message->ports, message->n_ports) &&
+           details->surge_lacks_url == (message->lacks_url != 0);
+}
+
+static size_t url_count_of(const Fleet__UnitReport *message)
+{
+    return message->n_urls < PUBLISHED_URLS_MAX ? message->n_urls : PUBLISHED_URLS_MAX;
+}
+
+static struct url_response response_of(const Fleet__UrlResponse *message)
+{
+    return (struct url_response){
+        .status = message->status <= URL_STATUS_MAX ? (uint16_t)message->status : URL_STATUS_CLOSED,
+        .is_late = message->is_late != 0,
+        .is_slow = message->is_slow != 0,
+        .is_stale = message->is_stale != 0,
+    };
+}
+
+static bool urls_equal(const struct report_details *details, const Fleet__UnitReport *message)
+{
+    if (details->url_count != url_count_of(message))
+        return false;
+    for (size_t i = 0; i < details->url_count; i++)
+        if (!url_response_equals(details->urls[i], response_of(message->urls[i])))
+            return false;
+    return true;
 }
 
 static bool fields_equal(const void *kept, const struct field *number_fields, const struct field *text_fields,
@@ -167,7 +193,7 @@ static bool details_equal(const struct report_details *details, const Fleet__Uni
     return fields_equal(details, detail_numbers, detail_texts, message) &&
            ports_equal(&details->ports, message->ports, message->n_ports) &&
            surge_equals(details, message->surge) && run_equals(&details->present_run, &run) &&
-           timer_equals(details, message->timer);
+           timer_equals(details, message->timer) && urls_equal(details, message);
 }
 
 bool report_equals(const struct scheduler_report *report, const Fleet__UnitReport *message)
@@ -203,7 +229,13 @@ static struct report_details *details_new(const Fleet__UnitReport *message)
     if (message->surge != NULL) {
         details->surge_hash = xstrndup(message->surge->hash, REPORT_WORD_MAX);
         details->surge_ports = ports_keep(message->surge->ports, message->surge->n_ports);
+        details->surge_lacks_url = message->surge->lacks_url != 0;
     }
+    details->url_count = url_count_of(message);
+    if (details->url_count > 0)
+        details->urls = xcalloc(details->url_count, sizeof *details->urls);
+    for (size_t i = 0; i < details->url_count; i++)
+        details->urls[i] = response_of(message->urls[i]);
     if (message->timer != NULL) {
         details->timer =
             (struct registry_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};

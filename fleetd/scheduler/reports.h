@@ -9,6 +9,7 @@
 #include "protocol/fleet.pb-c.h"
 #include "raftstore/registry/runs.h"
 #include "units/active_state.h"
+#include "units/health/url_response.h"
 
 /* Limits on what is kept of a report: a machine may be compromised. Longer texts are cut. */
 #define REPORT_WORD_MAX  64u   /* Bytes of a state, a hash or a result: systemd's words are shorter. */
@@ -48,6 +49,10 @@ struct report_details {
     struct reported_ports ports;
     char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
     struct reported_ports surge_ports;
+    bool surge_lacks_url;
+    struct url_response *urls; /* As in UnitReport. */
+    size_t url_count;
+    uint64_t url_order;
     struct scheduler_run present_run;
     struct registry_timer timer; /* Of a timer: its last run there, */
     uint64_t timer_next_wall_ms; /* when it elapses next, */

@@ -40,6 +40,7 @@
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/reboots/watches.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
+#include "fleetd/scheduler/urls/served_sites.h"
 
 /* If no input came for longer than this, this host stood still, not the others: a tick is due half a ttl
  * after the latest input at the latest. */
@@ -231,6 +232,7 @@ static const struct controller controllers[] = {
     {.batch = &first_starts_batch},
     {.batch = &copy_ports_batch},
     {.batch = &served_ports_batch},
+    {.batch = &served_sites_batch},
     {.batch = &home_stages_batch},
     {.batch = &home_uses_batch},
     {.review = scheduler_store_uses, .deadline_ms = scheduler_store_uses_deadline_ms},

@@ -219,6 +219,8 @@ static void on_host_request(struct worker *worker, const Fleet__HostRequest *req
 
     if (worker->stopping)
         return;
+    if (request->url != NULL && request->url->order != NULL)
+        agent_ask_urls(worker->agent, request->url->order);
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_USAGE) {
         usage_ask(worker->usage, request);
         return;
@@ -376,6 +378,7 @@ static void on_message(const Fleet__SessionDown *message, void *data)
     case FLEET__SESSION_DOWN__MESSAGE_STREAM_END:
         stream_requests_end(&worker->stream_requests, message->stream_end);
         break;
+    case FLEET__SESSION_DOWN__MESSAGE_URL_ORDER: agent_ask_urls(worker->agent, message->url_order); break;
     case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
     case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: stop_notice_answered(worker); break;
     case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY:

@@ -158,6 +158,9 @@ static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
     if (command->release != NULL)
         return FEATURE_LEVEL_RELEASE_RECORD;
     for (size_t i = 0; i < command->n_changes; i++)
+        if (command->changes[i]->url_stage != 0 || command->changes[i]->n_sites > 0)
+            return FEATURE_LEVEL_URL_VERDICTS;
+    for (size_t i = 0; i < command->n_changes; i++)
         if (command->changes[i]->for_ports || command->changes[i]->n_closed > 0)
             return FEATURE_LEVEL_SERVING;
     for (size_t i = 0; i < command->n_changes; i++)
@@ -237,6 +240,9 @@ unsigned level_of_command(const Fleet__Command *command)
         return command->add_client->role == CLIENT_ROLE_SCHEDULER ? FEATURE_LEVEL_SCHEDULER_ROLE : 1;
     case FLEET__COMMAND__BODY_SCHEDULE: return level_of_schedule(command->schedule);
     case FLEET__COMMAND__BODY_RECORD_RUNS:
+        for (size_t i = 0; i < command->record_runs->n_served; i++)
+            if (command->record_runs->served[i]->status != 0)
+                return FEATURE_LEVEL_URL_VERDICTS;
         if (command->record_runs->n_served > 0)
             return FEATURE_LEVEL_SERVING;
         if (command->record_runs->n_ports > 0)

@@ -434,6 +434,19 @@ static unsigned inherited_legacy(const struct registry *registry, const struct r
                : 0;
 }
 
+/* A restart of a healthy revision has no way back, and a new password may take two steps. */
+static enum url_stage first_url_stage(const struct registry *registry, const struct registry_unit *unit,
+                                      const struct registry_revision *revision)
+{
+    const struct registry_revision *healthy = registry_last_healthy(unit);
+
+    if (registry->level < FEATURE_LEVEL_URL_VERDICTS || revision->state != ROLLOUT_RUNNING)
+        return URLS_UNJUDGED;
+    if (revision->restart > 0 && healthy != NULL && healthy->content == revision->content)
+        return URLS_UNJUDGED;
+    return URLS_UNNOTED;
+}
+
 void registry_revision_begin(struct registry *registry, struct registry_unit *unit,
                              const struct registry_revision *what, bool was_healthy)
 {
@@ -451,6 +464,7 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
     revision.number = unit->revision_count > 0 ? registry_newest_revision(unit)->number + 1 : 1;
     revision.wall_ms = revision.changed_wall_ms = registry->wall_ms;
     revision.since = registry->version;
+    revision.url_stage = first_url_stage(registry, unit, &revision);
     registry_revision_add(registry, unit, &revision);
     if (revision.restart == 0 || revision.content != unit->content)
         note_revision(registry, EVENT_CHANGED, unit, revision.message);

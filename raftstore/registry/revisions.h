@@ -41,6 +41,14 @@ enum rollout_state {
     ROLLOUT_STATE_COUNT,
 };
 
+/* How far the rollout of a revision has judged its published URLs (fleetd/scheduler/urls/verdict.h). */
+enum url_stage {
+    URLS_UNJUDGED, /* It has no rollout, only restarts a healthy revision, or is from before the feature. */
+    URLS_UNNOTED,  /* The leader is yet to note which sites are served. A unit without URLs stays here. */
+    URLS_JUDGED,
+    URLS_PROVEN, /* One new instance has been healthy. */
+};
+
 struct registry_revision {
     unsigned number;        /* From 1. */
     unsigned file_replicas; /* As in struct registry_replicas. */
@@ -68,7 +76,8 @@ struct registry_revision {
      * rollout had got no further, and how many updated instances had been healthy together. */
     uint64_t stalled_ms;
     unsigned good;
-    unsigned legacy; /* Its legacy rules (legacy.h). */
+    unsigned legacy;    /* Its legacy rules (legacy.h). */
+    unsigned url_stage; /* enum url_stage */
     /* The registry's version when the rollout paused for its Needs=; 0: it has not. The leader continues it.
      */
     uint64_t paused_for_needs;

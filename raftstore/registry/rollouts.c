@@ -220,6 +220,12 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
     newest->good = change->good;
     for (size_t i = 0; i < change->n_closed; i++)
         forget_ports(registry, change->closed[i]);
+    for (size_t i = 0; i < change->n_sites; i++)
+        registry_sites_note_before(registry, change->sites[i]);
+    if (change->url_stage > newest->url_stage && change->url_stage <= URLS_PROVEN) {
+        newest->url_stage = change->url_stage;
+        strlist_add(&registry->changes.units, unit->name);
+    }
     for (size_t i = 0; i < change->n_instances && registry_rollout(unit) != NULL; i++) {
         if (unit->requirements->global)
             update_global(registry, unit, change, i);

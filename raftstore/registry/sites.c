@@ -7,8 +7,9 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/state.h"
+#include "units/health/url_response.h"
 
-#define SITE_FIELDS(F) F(schemes), F(dropped_wall_ms)
+#define SITE_FIELDS(F) F(schemes), F(dropped_wall_ms), F(served), F(pages)
 
 static char *place_of(const struct published_url *url)
 {
@@ -34,6 +35,28 @@ const struct registry_site *registry_site(const struct registry *registry, const
         if (rules->urls[i].is_https != url->is_https && find_site(registry, &rules->urls[i]) == site)
             return NULL;
     return site;
+}
+
+/* A URL that replaces one with the other scheme has that one's record, until it has its own. */
+static uint32_t bit_of(const struct registry_site *site, const struct published_url *url)
+{
+    const uint32_t own = 1u << url->is_https;
+
+    return (site->schemes & own) != 0 ? own : 1u << !url->is_https;
+}
+
+struct site_state registry_site_state(const struct registry *registry, const struct registry_unit *unit,
+                                      const struct published_url *url)
+{
+    const struct registry_site *site = registry_site(registry, registry_history_owner(registry, unit), url);
+
+    if (site == NULL)
+        return (struct site_state){0};
+    return (struct site_state){
+        .has_served = true,
+        .is_served = (site->served & bit_of(site, url)) != 0,
+        .is_page = (site->pages & bit_of(site, url)) != 0,
+    };
 }
 
 static void site_done(void *data)
@@ -76,23 +99,76 @@ static struct registry_site *store(struct registry *registry, const char *place,
     return site;
 }
 
-void registry_sites_record(struct registry *registry, struct registry_unit *unit,
-                           const Fleet__Served *message)
+static const struct published_url *find_url(const struct registry_unit *unit, const char *text)
 {
     const struct publish_rules *rules = &registry_wanted_requirements(unit)->publish;
 
     for (size_t i = 0; i < rules->count; i++) {
-        _cleanup_(freep) char *text = published_url_text(&rules->urls[i]), *place = place_of(&rules->urls[i]);
+        _cleanup_(freep) char *own = published_url_text(&rules->urls[i]);
 
-        if (!streq(text, message->url))
-            continue;
-        store(registry, place, unit->name, message->hash)->schemes |= 1u << rules->urls[i].is_https;
-        if (streq(message->hash, registry_wanted_content(unit)->hash) &&
-            !strlist_has(&registry_extras(unit)->served_urls, text))
-            strlist_add(&registry_change_extras(unit)->served_urls, text);
+        if (streq(own, text))
+            return &rules->urls[i];
     }
+    return NULL;
+}
+
+/* The copies of the unit are judged by the site. */
+static void set_state(struct registry *registry, const struct registry_unit *unit, struct registry_site *site,
+                      uint32_t served, uint32_t pages)
+{
+    const struct registry_unit *instance;
+
+    if (served == site->served && pages == site->pages)
+        return;
+    site->served = served;
+    site->pages = pages;
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        strlist_add(&registry->changes.units, instance->name);
+}
+
+void registry_sites_record(struct registry *registry, struct registry_unit *unit,
+                           const Fleet__Served *message)
+{
+    const struct published_url *url = find_url(unit, message->url);
+    _cleanup_(freep) char *place = url != NULL ? place_of(url) : NULL;
+    struct registry_site *site;
+    struct site_state before;
+    uint32_t bit;
+
+    if (url == NULL)
+        return;
+    before = registry_site_state(registry, unit, url);
+    bit = 1u << url->is_https;
+    site = store(registry, place, unit->name, message->hash);
+    site->schemes |= bit;
+    set_state(registry, unit, site,
+              site->served | (before.is_served || url_status_is_served(message->status) ? bit : 0),
+              site->pages | (before.is_page || url_status_is_page(message->status) ? bit : 0));
+    if (streq(message->hash, registry_wanted_content(unit)->hash) &&
+        !strlist_has(&registry_extras(unit)->served_urls, message->url))
+        strlist_add(&registry_change_extras(unit)->served_urls, message->url);
     if (name_map_count(&registry->sites) > SITES_MAX)
         forget_longest_dropped(registry);
+}
+
+/* A site that fails keeps its page: a repair that gives 404 has lost it, too. */
+void registry_sites_note_before(struct registry *registry, const Fleet__Served *message)
+{
+    struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, message->unit);
+    const struct published_url *url = unit != NULL ? find_url(unit, message->url) : NULL;
+    struct registry_site *site;
+
+    if (url == NULL)
+        return;
+    if (url_status_is_served(message->status))
+        registry_sites_record(registry, unit, message);
+    site = (struct registry_site *)registry_site(registry, unit, url);
+    if (site == NULL || url_status_is_page(message->status))
+        return;
+    if (url_status_is_served(message->status))
+        set_state(registry, unit, site, site->served, site->pages & ~bit_of(site, url));
+    else
+        set_state(registry, unit, site, site->served & ~bit_of(site, url), site->pages);
 }
 
 /* Another unit of the same command may have taken a site already. */

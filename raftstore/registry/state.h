@@ -469,6 +469,8 @@ void registry_notices_clear(struct registry *registry);
 
 void registry_sites_record(struct registry *registry, struct registry_unit *unit,
                            const Fleet__Served *message);
+/* As that, but a response that is no page, or is not served, takes the record back. */
+void registry_sites_note_before(struct registry *registry, const Fleet__Served *message);
 /* The unit is about to get a revision with the unit file 'next', after 'newest'. NULL: it is about to be
  * destroyed. */
 void registry_sites_note_change(struct registry *registry, struct registry_unit *unit,

@@ -144,7 +144,7 @@ def test_the_same_files_work_with_3_1(lab: Lab) -> None:
 def test_broken_releases_still_fail(cluster: Cluster) -> None:
     def check(name: str, arguments: str, reason: str, *lines: str) -> None:
         result = release(cluster, name, arguments, *lines)
-        assert result.returncode == 1 and reason in result.stderr and f"fleetctl rollback {name}" in result.stderr, result
+        assert result.returncode == 1 and reason in result.stderr and "rolled back to revision 1" in result.stderr, result
 
     begin(cluster)
     side_by_side(lambda: check("hangs", "0 1000 200", "gives no response"),

@@ -24,6 +24,7 @@ struct sim_helper {
     char *text; /* NULL: it has no file. */
     struct strlist tokens;
     bool is_up;
+    uint64_t up_ms;
     uint32_t job_id; /* 0: none. */
     bool stops;
     struct systemd *systemd;
@@ -90,16 +91,23 @@ struct agent_ports sim_surge_ports(const struct sim_host *host, const char *unit
                                            : (struct agent_ports){0};
 }
 
-bool sim_surge_listens(const struct sim_host *host, unsigned port)
+const char *sim_surge_text(const struct sim_host *host, unsigned port, uint64_t *ret_age_ms)
 {
     for (const struct sim_helper *helper = host->systemd->helpers; helper != NULL; helper = helper->next) {
         const struct agent_ports ports = port_map_of_tokens(&helper->tokens, SURGE_STEP);
 
         for (size_t i = 0; i < ports.count && helper->is_up; i++)
-            if (ports.items[i].port == port)
-                return true;
+            if (ports.items[i].port == port) {
+                *ret_age_ms = sim.now_ms - helper->up_ms;
+                return helper->text ?: "";
+            }
     }
-    return false;
+    return NULL;
+}
+
+bool sim_surge_listens(const struct sim_host *host, unsigned port)
+{
+    return sim_surge_text(host, port, &(uint64_t){0}) != NULL;
 }
 
 /* ---- jobs ---- */
@@ -120,6 +128,8 @@ static void on_job_done(void *data, bool lost)
     if (!helper->stops && !helper->is_up && helper->text != NULL &&
         str_has_prefix(helper->name, HELPER_PREPARE "podman-"))
         sim_podman_run(helper->systemd->host, helper->text);
+    if (!helper->is_up)
+        helper->up_ms = sim.now_ms;
     helper->is_up =
         !helper->stops && helper->text != NULL && !sim_text_fails_on(helper->systemd->host, helper->text);
     sim_note(helper->systemd->host, "    %s %s", helper->name,

@@ -51,3 +51,13 @@ extern unsigned sim_granted_streams; /* These seeds also ask for streams. */
 extern struct sim_mirror_counts {
     unsigned rounds, failovers, takeovers, moves, switchovers, returns, replacements;
 } sim_mirror_counts;
+
+/* Seeds with releases of a published unit (swarm/sites.c), with the same functions. */
+size_t sim_sites_plan(uint64_t seed);
+char *sim_sites_describe(size_t index);
+bool sim_sites_run(uint64_t seed, const uint8_t *mask);
+
+/* How the releases of all such runs have ended. A repair is a broken release to a site that failed before. */
+extern struct sim_url_counts {
+    unsigned rollbacks, pauses, repairs;
+} sim_url_counts;

@@ -323,6 +323,8 @@ bool sim_text_runs_on(const struct sim_host *host, const char *text);
 /* The ports of the unit's surge copy on the host, if that is up; otherwise none. */
 struct agent_ports sim_surge_ports(const struct sim_host *host, const char *unit);
 bool sim_surge_listens(const struct sim_host *host, unsigned port);
+/* The file of the surge copy that listens on the port, or NULL. *ret_age_ms: for how long it has been up. */
+const char *sim_surge_text(const struct sim_host *host, unsigned port, uint64_t *ret_age_ms);
 bool sim_text_fails_on(const struct sim_host *host, const char *text);
 
 /* The unit file that the unit's last process was started from. */

@@ -47,6 +47,7 @@
 #define MOVE_SEEDS     30u
 #define MIRROR_SEEDS   40u
 #define PAIR_SEEDS     60u
+#define SITE_SEEDS     60u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
@@ -102,6 +103,7 @@ static const struct mode menu_mode = {"", sim_menu_plan, sim_menu_describe, sim_
                          swarm_mode = {"-w ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run},
                          plan_mode = {"-p ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run_with_plans},
                          pair_mode = {"-a ", sim_pairs_plan, sim_pairs_describe, sim_pairs_run},
+                         site_mode = {"-u ", sim_sites_plan, sim_sites_describe, sim_sites_run},
                          liar_mode = {"-l ", NULL, NULL, run_liar};
 static const struct mode *mode = &menu_mode;
 
@@ -400,6 +402,12 @@ static void test_two_applications(void **state)
         assert_true(sim_pair_counts.meetings[i] > 0);
 }
 
+static void test_releases_are_judged_by_their_url(void **state)
+{
+    run_seeds(&site_mode, 1, SITE_SEEDS);
+    assert_true(sim_url_counts.rollbacks > 0 && sim_url_counts.pauses > 0 && sim_url_counts.repairs > 0);
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -430,6 +438,7 @@ static int run_as_test(void)
         cmocka_unit_test(test_mirrors),
         cmocka_unit_test(test_plans_come_true),
         cmocka_unit_test(test_two_applications),
+        cmocka_unit_test(test_releases_are_judged_by_their_url),
     };
     const int r = cmocka_run_group_tests(tests, NULL, NULL);
 
@@ -491,7 +500,7 @@ int main(int argc, char **argv)
     int option, r;
 
     scheduler_check_plans(true);
-    while ((option = getopt(argc, argv, "wmpalh:kvs")) != -1)
+    while ((option = getopt(argc, argv, "wmpaulh:kvs")) != -1)
         switch (option) {
         case 'w': mode = &swarm_mode; break;
         case 'm':
@@ -500,6 +509,7 @@ int main(int argc, char **argv)
             break;
         case 'p': mode = &plan_mode; break;
         case 'a': mode = &pair_mode; break;
+        case 'u': mode = &site_mode; break;
         case 'l': mode = &liar_mode; break;
         case 'h': sim_menu_stretch(strtoull(optarg, NULL, 10) * HOUR_MS); break;
         case 'k': arguments.goes_on = true; break;

@@ -31,7 +31,6 @@ struct serving_unit {
 };
 
 struct serving {
-    const char *(*own_address)(void *data);
     struct name_map units; /* struct serving_unit */
     uv_timer_t timer;
     uv_work_t work;
@@ -147,7 +146,7 @@ static void on_timer(uv_timer_t *timer)
     }
     serving->is_working = name_map_count(&serving->round.units) > 0;
     if (serving->is_working) {
-        serving->round.address = xstrdup(serving->own_address(agent->data));
+        serving->round.address = xstrdup(agent->own_address(agent->data));
         uv_queue_work(agent->loop, &serving->work, on_work, on_done);
     } else if (next_ms != UINT64_MAX) {
         uv_timer_start(timer, on_timer, next_ms - uv_now(agent->loop), 0);
@@ -279,7 +278,6 @@ void serving_start(struct agent *agent, const struct agent_config *config)
     if (config->own_address == NULL)
         return;
     agent->serving = NEW0(struct serving);
-    agent->serving->own_address = config->own_address;
     uv_timer_init(agent->loop, &agent->serving->timer);
     agent->serving->timer.data = agent->serving->work.data = agent;
 }

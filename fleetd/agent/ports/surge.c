@@ -11,6 +11,7 @@
 #include "fleetd/agent/containers/cleanup.h"
 #include "fleetd/agent/containers/service.h"
 #include "fleetd/agent/health/serving.h"
+#include "fleetd/agent/health/urls.h"
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
@@ -55,6 +56,8 @@ struct surge {
     uint32_t required; /* The ports that take over from those that the unit has served (units/port_set.h). */
     uint64_t up_ms;    /* When its start has ended; 0: not yet. */
     uint64_t late;     /* The generation for which it has not served those ports in time; 0: none. */
+    struct url_watch *urls;   /* NULL: its URLs are not requested. */
+    uint64_t required_urls;   /* As in UrlOrder. */
     bool has_outside_sockets; /* Its sockets cannot be told from a stranger's. */
     bool is_leased;           /* It has the unit's drop-in, so it ends with the host's lease. */
     struct surge *prev, *next;
@@ -74,6 +77,19 @@ static void on_change(void *data)
     agent_wake_prepare(surge->agent);
 }
 
+static bool lacks_url(const struct surge *surge)
+{
+    return surge->urls != NULL && url_watch_standing(surge->urls, surge->required_urls, NULL) != URL_PASSED;
+}
+
+static void on_response(void *data)
+{
+    struct surge *surge = data;
+
+    agent_unit_mark_unreported(surge->agent, surge->unit);
+    on_change(surge);
+}
+
 static void set_state(struct surge *surge, enum surge_state state, uint64_t ms)
 {
     surge->state = state;
@@ -81,6 +97,8 @@ static void set_state(struct surge *surge, enum surge_state state, uint64_t ms)
     serving_remove_surge(surge->agent, surge->helper->name);
     surge->until_ms = uv_now(surge->agent->loop) + ms;
     agent_unit_mark_unreported(surge->agent, surge->unit);
+    if (state >= SURGE_RETIRING)
+        url_watch_free(TAKE_PTR(surge->urls));
     if (state == SURGE_STOPPING)
         helper_end(surge->agent, surge->helper);
     on_change(surge);
@@ -119,6 +137,7 @@ static void surge_free(struct surge *surge)
     struct local_unit *unit = surge->unit;
 
     helper_stop(surge->agent, surge->helper);
+    url_watch_free(surge->urls);
     DL_DELETE(surge->agent->surges, surge);
     unit->surge = NULL;
     agent_unit_mark_unreported(surge->agent, unit);
@@ -172,6 +191,8 @@ static bool needs_no_surge(const struct surge *surge)
         return true;
     if (revision_has_hash(unit->written, surge->hash) &&
         (surge->required & ~serving_ports(surge->agent, unit->name, NULL)) != 0)
+        return false;
+    if (urls_are_lacking(surge->agent, unit) && !lacks_url(surge))
         return false;
     requirements = requirements_new(file, unit->name);
     ports = port_map_of_tokens(revision_tokens(unit->written), PORTS_STEP);
@@ -241,6 +262,7 @@ void surge_fill_report(const struct local_unit *unit, struct unit_report *report
     if (serves(surge)) {
         message->surge = unit_report_part(report, &fleet__surge_report__descriptor);
         message->surge->hash = surge->hash;
+        message->surge->lacks_url = lacks_url(surge);
         message->surge->ports = unit_report_ports(report, &surge->ports);
         message->surge->n_ports = surge->ports.count;
     }
@@ -414,6 +436,43 @@ static enum prepare_result await_ports(struct preparation *p, struct surge *surg
     return (surge->late != 0 ? prepare_wait : prepare_wait_unlimited)(p, "the surge copy's %s", why);
 }
 
+static void watch_urls(const struct preparation *p, struct surge *surge)
+{
+    const Fleet__UrlOrder *order = p->assignment->urls;
+
+    if (surge->urls != NULL || order == NULL || order->required == 0)
+        return;
+    surge->required_urls = order->required;
+    surge->urls = url_watch_new(&(struct url_watch_config){.loop = p->agent->loop,
+                                                           .address = urls_own_address(p->agent),
+                                                           .requirements = p->requirements,
+                                                           .ports = &surge->ports,
+                                                           .order = order,
+                                                           .on_change = on_response,
+                                                           .data = surge});
+}
+
+/* As for a port, the leader decides whether the rollout waits for a late surge copy. */
+static enum prepare_result await_urls(struct preparation *p, struct surge *surge)
+{
+    _cleanup_(freep) char *why = NULL;
+    enum url_standing standing;
+    uint64_t late;
+
+    if (surge->urls == NULL || p->assignment->urls == NULL)
+        return PREPARE_DONE;
+    standing = url_watch_standing(surge->urls, surge->required_urls, &why);
+    if (!url_standing_holds_up(standing, p->assignment->urls->is_proven))
+        return PREPARE_DONE;
+    late = standing == URL_FAILED ? p->assignment->generation : 0;
+    if (surge->late != late)
+        agent_unit_mark_unreported(p->agent, surge->unit);
+    surge->late = late;
+    if (late != 0)
+        return prepare_wait(p, "at the surge copy, %s", why);
+    return prepare_wait_unlimited(p, "at the surge copy, %s", why);
+}
+
 static enum prepare_result wait_until_due(struct preparation *p, const struct surge *surge, const char *text)
 {
     const uint64_t now_ms = uv_now(p->agent->loop);
@@ -457,6 +516,8 @@ static enum prepare_result prepare(struct preparation *p, void **state)
         return prepare_fail(p, "the new revision failed beside the old one: %s", surge->helper->failure);
     if (surge->helper->state != HELPER_UP)
         return prepare_wait(p, "starting a surge copy");
+    if (surge->state == SURGE_STARTING)
+        watch_urls(p, surge);
     if (surge->state == SURGE_STARTING && (result = await_ports(p, surge)) != PREPARE_DONE)
         return result;
     if (surge->state == SURGE_STARTING && !is_listening) {
@@ -464,6 +525,8 @@ static enum prepare_result prepare(struct preparation *p, void **state)
         return prepare_wait(p, "waiting for the surge copy to listen on port %u ($PORT)",
                             port_map_first_tcp(&surge->ports, &requirements->service));
     }
+    if (surge->state == SURGE_WATCHED && (result = await_urls(p, surge)) != PREPARE_DONE)
+        return result;
     if (surge->state == SURGE_STARTING)
         set_state(surge, SURGE_WATCHED, requirements->update.watch_ms);
     else if (surge->state != SURGE_BRIDGING && uv_now(p->agent->loop) >= surge->until_ms)

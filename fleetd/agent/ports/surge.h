@@ -8,7 +8,7 @@
  *         '--- the preparation ends ---> STOPPING <--------------------- RETIRING <------------------------'
  *
  * The leader sends the clients to the surge copy while it is SWITCHING or BRIDGING. The preparation is done
- * when it is BRIDGING. */
+ * when it is BRIDGING. It is WATCHED until it has passed its published URLs, too. */
 #pragma once
 
 #include "fleetd/agent/prepare/step.h"

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/scheduler/urls/verdict.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/served_ports.h"
@@ -85,7 +86,8 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
             copy_lacks_port(scheduler_report(scheduler, instance->target, owner->name), owner))
             return false;
     }
-    return registry_rollout_instance(registry, unit, 0) != NULL;
+    return registry_rollout_instance(registry, unit, 0) != NULL &&
+           urls_health(scheduler, unit) == URLS_HEALTHY;
 }
 
 /* Whether a rollout has passed over the replica's failure, and the replica has fallen back since. */

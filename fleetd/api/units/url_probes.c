@@ -4,6 +4,8 @@
  */
 #include <config.h>
 
+#include "fleetd/api/units/url_probes.h"
+
 #include <errno.h>
 
 #include "base/alloc.h"
@@ -18,7 +20,7 @@ struct url_probe {
     struct api_request *request;
     struct api_ask *ask;
     char *unit, *url, *proxy, *hostname;
-    char *hash;        /* See responding_hash(). */
+    char *hash;        /* See url_responding_hash(). */
     uint64_t asked_ms; /* When the host was asked. */
     bool has_password, is_recorded;
 };
@@ -78,19 +80,23 @@ static unsigned waited_s(const struct url_probe *probe)
 }
 
 /* A proxy's own errors have the meanings of RFC 9110, section 15.6. */
+const char *url_proxy_cause(unsigned status)
+{
+    switch (status) {
+    case 502: return "the instance fails, closes the connection, or speaks TLS or only HTTP/2";
+    case 503: return "no instance accepts connections, or the instance refuses the request";
+    case 504: return "the instance does not respond in time";
+    default: return "the instance fails";
+    }
+}
+
 static char *explain(const struct url_probe *probe, unsigned status)
 {
-    const char *cause =
-        status == 502   ? "the instance fails, closes the connection, or speaks TLS or only HTTP/2"
-        : status == 503 ? "no instance accepts connections, or the instance refuses the request"
-        : status == 504 ? "the instance does not respond in time"
-                        : "the instance fails";
-
     if (status == URL_PROBE_TIMED_OUT)
         return xasprintf("the proxy on %s gives no response within %us; see fleetctl journal %s %s",
                          probe->hostname, waited_s(probe), probe->unit, probe->proxy);
     return xasprintf("the proxy on %s responds with %u: %s; see fleetctl journal %s %s", probe->hostname,
-                     status, cause, probe->unit, probe->proxy);
+                     status, url_proxy_cause(status), probe->unit, probe->proxy);
 }
 
 static void answer_failed(const struct url_probe *probe, unsigned status)
@@ -129,23 +135,21 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     api_request_release(request);
 }
 
-/* The unit file that a request reaches; "": unknown, because a rollout has not ended. */
-static const char *responding_hash(const struct registry_unit *unit)
+const char *url_responding_hash(const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);
 
     return rollout == NULL || rollout->state == ROLLOUT_DONE ? unit->content->hash : "";
 }
 
-/* Whether the registry would learn nothing from a success. */
-static bool is_recorded(const struct registry *registry, const struct registry_unit *unit,
-                        const struct published_url *url)
+bool url_is_recorded(const struct registry *registry, const struct registry_unit *unit,
+                     const struct published_url *url)
 {
     _cleanup_(freep) char *text = published_url_text(url);
 
     return registry_site(registry, unit, url) != NULL &&
            (strlist_has(&registry_extras(unit)->served_urls, text) ||
-            !streq(responding_hash(unit), registry_wanted_content(unit)->hash));
+            !streq(url_responding_hash(unit), registry_wanted_content(unit)->hash));
 }
 
 /* The URL with this text. Without a text, the first one that is not recorded. */
@@ -157,7 +161,7 @@ static const struct published_url *find_url(const struct registry *registry, con
     for (size_t i = 0; i < rules->count; i++) {
         _cleanup_(freep) char *text = published_url_text(&rules->urls[i]);
 
-        if (wanted[0] != '\0' ? streq(text, wanted) : !is_recorded(registry, unit, &rules->urls[i]))
+        if (wanted[0] != '\0' ? streq(text, wanted) : !url_is_recorded(registry, unit, &rules->urls[i]))
             return &rules->urls[i];
     }
     return NULL;
@@ -178,9 +182,9 @@ static int ask(struct api_request *request, const struct registry_unit *unit, co
         .url = published_url_text(url),
         .proxy = xstrdup(proxy->unit->name),
         .hostname = xstrdup(proxy->machine->hostname),
-        .hash = xstrdup(responding_hash(unit)),
+        .hash = xstrdup(url_responding_hash(unit)),
         .asked_ms = api_now_ms(request->api),
-        .is_recorded = is_recorded(api_registry(request), unit, url),
+        .is_recorded = url_is_recorded(api_registry(request), unit, url),
         .has_password =
             publish_guards_path(&registry_wanted_requirements(unit)->publish, PROXY_RULE_PASSWORD, url->path),
     };

@@ -21,6 +21,7 @@
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/jobs/dependents.h"
+#include "fleetd/scheduler/urls/order.h"
 #include "protocol/share_values.h"
 #include "raftstore/registry/legacy.h"
 #include "units/name.h"
@@ -111,6 +112,25 @@ static void do_propose(struct leader *leader, const struct effect *effect)
             (struct ticket){.leader = leader, .kind = effect->proposal, .term = effect->command->if_term});
 }
 
+static void do_ask_urls(struct leader *leader, const struct effect *effect)
+{
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_unit *unit = registry_unit(registry, effect->names.items[0]);
+    const struct scheduler_report *report =
+        scheduler_report(leader->scheduler, effect->machine_id, effect->names.items[0]);
+    _cleanup_(strlist_done) struct strlist foreign = {0};
+    Fleet__UrlOrder order;
+
+    if (unit == NULL || report == NULL ||
+        !urls_fill_order(registry, unit,
+                         registry_content_on(registry, unit, effect->machine_id, report->hash), &foreign,
+                         &order))
+        return;
+    order.unit = unit->name;
+    order.number = effect->request;
+    downlink_send(leader->downlink, effect->machine_id, SESSION_DOWN(URL_ORDER, .url_order = &order));
+}
+
 static void do_runs_noted(struct leader *leader, const struct effect *effect)
 {
     Fleet__RunsNoted noted = FLEET__RUNS_NOTED__INIT;
@@ -157,6 +177,8 @@ struct share_needs {
         struct share_credentials credentials;
         struct strlist directories, data_names;
         struct share_container container;
+        struct strlist foreign_urls;
+        Fleet__UrlOrder urls;
     } * items;
     size_t count;
 };
@@ -170,6 +192,7 @@ static void share_needs_done(struct share_needs *needs)
         strlist_done(&needs->items[i].directories);
         strlist_done(&needs->items[i].data_names);
         share_container_done(&needs->items[i].container);
+        strlist_done(&needs->items[i].foreign_urls);
     }
     free(needs->items);
 }
@@ -245,6 +268,9 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         (part.content != NULL && part.requirements->state.directories.count > 0) ||
         (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
+    if (part.content != NULL && urls_fill_order(store_registry(leader->store), unit, part.content,
+                                                &needs->foreign_urls, &needs->urls))
+        ret->urls = &needs->urls;
     fill_needs(leader, part.requirements, ret, needs);
     share_container_fill(store_registry(leader->store), machine_id, unit, part.content, &needs->container,
                          ret);
@@ -443,6 +469,7 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
         case EFFECT_PREPARE: do_prepare(leader, effect); break;
         case EFFECT_RESOLVE: leader_resolve_image(leader, effect); break;
         case EFFECT_MOVE_TASK: leader_send_move_task(leader, effect); break;
+        case EFFECT_ASK_URLS: do_ask_urls(leader, effect); break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;
         case EFFECT_SERVICES:

@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/ports.h"
+#include "fleetd/scheduler/urls/verdict.h"
 #include "raftstore/registry/addresses.h"
 #include "units/name.h"
 #include "units/privacy.h"
@@ -121,7 +122,10 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
         return ABSENT;
     if (!active && !surges)
         return is_starting(host, unit, report) ? STARTING : ABSENT;
-    serves = surges || !fails_probe(machine, report, unit);
+    if (surges)
+        serves = !report->details->surge_lacks_url;
+    else
+        serves = !fails_probe(machine, report, unit) && !urls_avoid_copy(scheduler, host, unit);
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
         host_withdrawn_ms(host, unit->name) != 0 ||
         (!surges && copy_is_behind(report, host_assigned_generation(host, unit->name))) ||

@@ -241,7 +241,7 @@ void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
         failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
 
     if (report == NULL || failing->other == NULL || failing->peer != NULL || scheduler_is_job(unit) ||
-        scheduler_lacks_port(scheduler, host_find(scheduler->hosts, unit->target), unit) ||
+        scheduler_lacks_port_or_url(scheduler, host_find(scheduler->hosts, unit->target), unit) ||
         (copy_outcome(report, unit) != OUTCOME_ACTIVE && !is_done_with(report, unit)))
         return;
     scheduler_want_review(scheduler); /* Of its peers. */

@@ -248,7 +248,7 @@ static bool is_no_substitute(const struct scheduler *scheduler, const struct reg
         return !is_active_on(scheduler, host, unit);
     return copy_has_reached(report, unit->generation) &&
            (copy_is_failing(report) || copy_outcome(report, unit) == OUTCOME_FAILED ||
-            copy_has_ended(report, unit) || scheduler_lacks_port(scheduler, host, unit));
+            copy_has_ended(report, unit) || scheduler_lacks_port_or_url(scheduler, host, unit));
 }
 
 bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit)

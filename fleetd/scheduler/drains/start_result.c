@@ -6,6 +6,8 @@
 #include "base/times.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/drains/failure_limit.h"
+#include "fleetd/scheduler/urls/verdict.h"
+#include "raftstore/registry/peers.h"
 #include "raftstore/registry/served_ports.h"
 #include "units/port_set.h"
 
@@ -21,18 +23,24 @@ static enum unit_fate settle(const struct scheduler *scheduler, uint64_t since_m
     return FATE_OPEN;
 }
 
-bool scheduler_lacks_port(const struct scheduler *scheduler, const struct host *host,
-                          const struct registry_unit *unit)
+static bool lacks_port(const struct scheduler *scheduler, const struct host *host,
+                       const struct registry_unit *unit)
 {
     const struct registry_unit *owner = registry_port_owner(scheduler->registry, unit);
 
     return owner->served_ports != 0 && copy_lacks_port(host_report(host, owner->name), owner);
 }
 
+bool scheduler_lacks_port_or_url(const struct scheduler *scheduler, const struct host *host,
+                                 const struct registry_unit *unit)
+{
+    return lacks_port(scheduler, host, unit) || urls_judge_copy(scheduler, host, unit).holds_up;
+}
+
 bool scheduler_is_ready_on(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *unit)
 {
-    return copy_serves(host_report(host, unit->name)) && !scheduler_lacks_port(scheduler, host, unit);
+    return copy_serves(host_report(host, unit->name)) && !scheduler_lacks_port_or_url(scheduler, host, unit);
 }
 
 /* The end of the unit's time to serve. That time begins when its start has ended. */
@@ -56,7 +64,7 @@ enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const stru
     uint64_t end_ms;
 
     *ret_due_ms = UINT64_MAX;
-    if (unit->desired != UNIT_STATE_LAUNCHED || !scheduler_lacks_port(scheduler, host, unit))
+    if (unit->desired != UNIT_STATE_LAUNCHED || !lacks_port(scheduler, host, unit))
         return FATE_GOOD;
     report = host_report(host, registry_port_owner(scheduler->registry, unit)->name);
     pod_list_units(scheduler->registry, unit, &pod);
@@ -70,14 +78,32 @@ enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const stru
     return scheduler->now_ms < end_ms || copy_awaits_probe(report) ? FATE_OPEN : FATE_DOWN;
 }
 
+enum unit_fate scheduler_url_fate(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit, uint64_t *ret_due_ms)
+{
+    const struct url_verdict verdict = urls_judge_copy(scheduler, host, unit);
+
+    *ret_due_ms = UINT64_MAX;
+    if (!verdict.holds_up)
+        return FATE_GOOD;
+    if (registry_pod_of(scheduler->registry, unit) != NULL)
+        *ret_due_ms = scheduler->now_ms + POD_POLL_MS;
+    return verdict.standing == URL_FAILED ? FATE_DOWN : FATE_OPEN;
+}
+
 char *scheduler_port_text(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit)
 {
     const struct registry_unit *owner = registry_port_owner(scheduler->registry, unit);
     const struct scheduler_report *report = host_report(host, owner->name);
+    struct url_verdict verdict;
 
-    if (!copy_serves(host_report(host, unit->name)) || !copy_lacks_port(report, owner))
+    if (!copy_serves(host_report(host, unit->name)))
         return NULL;
+    if (!copy_lacks_port(report, owner)) {
+        verdict = urls_judge_copy(scheduler, host, unit);
+        return verdict.holds_up ? url_verdict_text(&verdict) : NULL;
+    }
     return port_set_explain(&owner->requirements->service, owner->served_ports, report->serving_ports,
                             copy_serving_fault(report) ?: "");
 }
@@ -99,5 +125,7 @@ enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const stru
     if (outcome != OUTCOME_ACTIVE)
         return FATE_GOOD;
     fate = scheduler_port_fate(scheduler, host, unit, ret_due_ms);
+    if (fate == FATE_GOOD)
+        fate = scheduler_url_fate(scheduler, host, unit, ret_due_ms);
     return fate == FATE_GOOD ? settle(scheduler, since_ms, FATE_ACTIVE_MS, FATE_GOOD, ret_due_ms) : fate;
 }

@@ -11,7 +11,7 @@
 enum unit_fate {
     FATE_OPEN, /* Not known yet. */
     FATE_GOOD, /* It is as wanted. */
-    FATE_DOWN, /* It has failed or ended, and systemd does not start it again; or it lacks a port. */
+    FATE_DOWN, /* It has failed or ended, and systemd does not start it again; or it lacks a port or a URL. */
 };
 
 /* 'generation': what the machine was told last. 'ret_due_ms': when to ask again if the machine tells nothing
@@ -24,12 +24,15 @@ enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const stru
  * (copy_state.h), and FATE_DOWN after TimeoutStartSec=. */
 enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const struct host *host,
                                    const struct registry_unit *unit, uint64_t *ret_due_ms);
-/* Whether the copy, or its pod, lacks a port now. */
-bool scheduler_lacks_port(const struct scheduler *scheduler, const struct host *host,
-                          const struct registry_unit *unit);
-/* The copy is active, and lacks no port. Only such a copy can take over from another one. */
+/* The same for its published URLs (urls/verdict.h). */
+enum unit_fate scheduler_url_fate(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit, uint64_t *ret_due_ms);
+/* Whether the copy, or its pod, lacks a port or a URL now. */
+bool scheduler_lacks_port_or_url(const struct scheduler *scheduler, const struct host *host,
+                                 const struct registry_unit *unit);
+/* The copy is active, and lacks neither. Only such a copy can take over from another one. */
 bool scheduler_is_ready_on(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *unit);
-/* Which port the copy lacks, and why; NULL: it lacks none. The caller owns the text. */
+/* Which port or URL the copy lacks, and why; NULL: it lacks none. The caller owns the text. */
 char *scheduler_port_text(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit);

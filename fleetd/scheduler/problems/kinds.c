@@ -52,6 +52,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                             "fleetctl ssh %s fleetctl check-host"},
     [PROBLEM_UNIT_NOT_SERVING] = {"unit-not-serving", SEVERITY_WARNING, "%s is active, but does not serve",
                                   "fleetctl status %s"},
+    [PROBLEM_PAGE_LOST] = {"page-lost", SEVERITY_WARNING, "a published page of %s is gone",
+                           "fleetctl journal %s"},
     [PROBLEM_RUN_OVERDUE] = {"run-overdue", SEVERITY_WARNING, "a run of %s holds up its timer",
                              "fleetctl stop %s"},
     [PROBLEM_UNIT_CONFLICT] = {"unit-conflict", SEVERITY_WARNING, "%s conflicts with another unit",

@@ -24,6 +24,7 @@
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
+#include "fleetd/scheduler/urls/served_sites.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/reboots/reboots.h"
 
@@ -672,6 +673,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
         find_missing_value(scheduler, unit, out);
         problems_find_legacy(scheduler->registry, unit, out);
         mirror_find_problems(scheduler, unit, out);
+        sites_find_lost_page(scheduler, unit, out);
     }
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
         find_in_unwanted(scheduler, name, out);
@@ -690,6 +692,8 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL ||
         scheduler_find_dispute(scheduler, unit, NULL) || find_missing_value(scheduler, unit, NULL) ||
         problems_find_legacy(scheduler->registry, unit, NULL) || mirror_find_problems(scheduler, unit, NULL))
+        return false;
+    if (sites_find_lost_page(scheduler, unit, NULL))
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;

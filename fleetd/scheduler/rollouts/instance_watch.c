@@ -277,6 +277,15 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
               xasprintf("it must run for %s to count as healthy (UpdateWatchSec=)", time));
 }
 
+static void set_not_serving(const struct scheduler *scheduler, const struct instance *instance,
+                            struct instance_watch *watch, enum unit_fate fate, const char *why)
+{
+    watch->lacks_port = true;
+    set_state(watch, fate == FATE_DOWN ? INSTANCE_FAILED : INSTANCE_STARTING,
+              xasprintf("not serving on %s %s: %s", scheduler_hostname(scheduler, instance->host->id),
+                        fate == FATE_DOWN ? "after its TimeoutStartSec=" : "yet", why));
+}
+
 /* Returns whether the instance, or its surge copy, lacks a port. */
 static bool observe_ports(const struct scheduler *scheduler, const struct instance *instance,
                           struct instance_watch *watch)
@@ -298,11 +307,23 @@ static bool observe_ports(const struct scheduler *scheduler, const struct instan
         fail_by_attempts(watch, why);
         return true;
     }
-    watch->lacks_port = true;
-    set_state(watch, fate == FATE_DOWN ? INSTANCE_FAILED : INSTANCE_STARTING,
-              xasprintf("not serving on %s %s: %s", scheduler_hostname(scheduler, instance->host->id),
-                        fate == FATE_DOWN ? "after its TimeoutStartSec=" : "yet", why));
+    set_not_serving(scheduler, instance, watch, fate, why);
     return true;
+}
+
+/* The URLs are requested during UpdateWatchSec=, so the watch goes on. */
+static void observe_urls(const struct scheduler *scheduler, const struct instance *instance,
+                         struct instance_watch *watch)
+{
+    _cleanup_(freep) char *why = NULL;
+    uint64_t due_ms;
+    const enum unit_fate fate = scheduler_url_fate(scheduler, instance->host, instance->unit, &due_ms);
+
+    if (fate == FATE_GOOD || outcome_of(instance) != OUTCOME_ACTIVE)
+        return;
+    why = scheduler_port_text(scheduler, instance->host, instance->unit);
+    watch->due_ms = earlier_ms(watch->due_ms, due_ms);
+    set_not_serving(scheduler, instance, watch, fate, why);
 }
 
 /* Otherwise a failover just after the rollout could not use the mirror. */
@@ -338,6 +359,9 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     }
     observe_up(scheduler, unit->desired == UNIT_STATE_LAUNCHED && !instance->had_it ? watch_ms : 0,
                instance->host, watch);
+    if (!instance->had_it)
+        observe_urls(scheduler, instance, watch);
+    watch->has_passed_urls = !instance->had_it && !watch->lacks_port && outcome == OUTCOME_ACTIVE;
     if (watch->state == INSTANCE_GOOD && !was_good)
         await_mirror(scheduler, unit, watch);
     /* The watch goes on: the instance is healthy once a start lasts, as it would be for a new leader. */
@@ -363,6 +387,8 @@ static void observe_outdated(const struct scheduler *scheduler, const struct ins
         set_state(watch, INSTANCE_GOOD, xstrdup(""));
     else
         observe_trouble(scheduler, instance, watch);
+    if (!moves && watch->state == INSTANCE_GOOD)
+        observe_urls(scheduler, instance, watch);
 }
 
 /* Whether the instance runs on, as far as is known, if the fleetd of its machine does not answer. */
@@ -388,7 +414,7 @@ void instance_watch_update(struct scheduler *scheduler, const struct registry_re
         if (!rollout_has_begun_again(rollout) || watch->outdated || watch->state != INSTANCE_GOOD)
             watch->generation = watch->run = watch->up_ms = 0;
     }
-    watch->stale = watch->lacks_port = false;
+    watch->stale = watch->lacks_port = watch->has_passed_urls = false;
     watch->outdated = instance->outdated;
     watch->due_ms = UINT64_MAX;
     if (steady && host->state == MACHINE_HUNG && !scheduler_lease_runs_out(host, instance->unit))

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Observes an instance of a rollout (rollouts.h): whether it is healthy, fails, or needs more time.
  *
- * An updated instance is healthy when its start has succeeded, it lacks no port, and it has been up since
- * then, without another start, for UpdateWatchSec=. Each further start, or another machine, begins the watch
- * again, and the third one is a failure. So every instance becomes healthy, or fails. A new leader begins to
- * watch again, too. */
+ * An updated instance is healthy when its start has succeeded, it lacks no port or URL, and it has been up
+ * since then, without another start, for UpdateWatchSec=. Each further start, or another machine, begins the
+ * watch again, and the third one is a failure. So every instance becomes healthy, or fails. A new leader
+ * begins to watch again, too. */
 #pragma once
 
 #include "fleetd/scheduler/rollouts/state.h"

@@ -28,6 +28,8 @@
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
+#include "fleetd/scheduler/rollouts/urls_before.h"
+#include "fleetd/scheduler/urls/verdict.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
@@ -57,6 +59,7 @@ static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
     while (view->watches != NULL)
         instance_watch_remove(scheduler, view->watches);
     timetable_remove(&scheduler->rollouts->agenda, view->unit);
+    name_set_remove(&scheduler->rollouts->asking, view->unit);
     free(view->waits_for);
     name_map_remove(&scheduler->rollouts->views, view);
 }
@@ -106,6 +109,7 @@ void scheduler_forget_rollouts(struct scheduler *scheduler)
     name_set_done(&scheduler->rollouts->unstepped);
     name_set_done(&scheduler->rollouts->unplaced);
     name_set_done(&scheduler->rollouts->placing);
+    name_set_done(&scheduler->rollouts->asking);
     free(scheduler->rollouts);
 }
 
@@ -422,6 +426,24 @@ static void go_back(const struct review *r, const char *failure, struct steps *s
              registry_revision_before(r->unit)->number);
 }
 
+/* Whether a copy that the rollout has started is healthy. The step's own copies then need not warm up one
+ * after the other. */
+static bool proves_urls(const struct review *r)
+{
+    if (r->rollout->url_stage != URLS_JUDGED)
+        return false;
+    for (const struct instance_watch *watch = r->view->watches; watch != NULL; watch = watch->next)
+        if (watch->state == INSTANCE_GOOD && watch->has_passed_urls)
+            return true;
+    return false;
+}
+
+/* A restart of a healthy revision is not judged. */
+static bool urls_allow_healthy(const struct review *r)
+{
+    return r->rollout->url_stage == URLS_UNJUDGED || urls_health(r->scheduler, r->unit) == URLS_HEALTHY;
+}
+
 static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
     _cleanup_(freep) char *missed = NULL;
@@ -430,13 +452,16 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
     switch (step->verdict) {
     case ROLLOUT_WAITS: break;
     case ROLLOUT_UPDATES:
+        if (proves_urls(r))
+            add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE, "")->url_stage = URLS_PROVEN;
         add_updates(r, step, steps);
         add_followers(r, step, steps);
         break;
     case ROLLOUT_ENDS:
         missed = with_missed(r, step->reason);
         end = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, missed);
-        end->healthy = step->healthy && registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED;
+        end->healthy =
+            step->healthy && registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED && urls_allow_healthy(r);
         /* A machine gets the content of a global unit in any case when it answers. */
         end->unfinished = step->unfinished && !r->unit->requirements->global;
         add_failed(r, end);
@@ -577,6 +602,13 @@ static const struct registry_event *find_stop(const struct review *r)
     return found;
 }
 
+/* A container's responses are in the reports of its pod. */
+static void follow_pod(const struct review *r)
+{
+    if (urls_publisher(r->scheduler->registry, r->unit) != r->unit)
+        name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
+}
+
 static void decide_step(const struct review *r, struct rollout_step *ret)
 {
     rollout_step_decide(
@@ -587,6 +619,25 @@ static void decide_step(const struct review *r, struct rollout_step *ret)
                                 .resumed = r->rollout->resumed,
                                 .alone = r->view->policy.start_first && conflict_among_themselves(r)},
         ret);
+}
+
+/* A site that failed before holds no step up. But the end says whether the revision is healthy, so it waits
+ * for the verdict. It does not wait until the progress deadline, which would pause the rollout. */
+static void await_repair(const struct review *r, struct rollout_step *step)
+{
+    const uint64_t end_ms = r->view->changed_ms + ROLLOUT_STALL_MS / 2;
+
+    if (step->verdict != ROLLOUT_ENDS || !step->healthy || r->rollout->url_stage < URLS_JUDGED)
+        return;
+    if (r->scheduler->now_ms >= end_ms || r->view->before_ms >= ROLLOUT_STALL_MS / 2 ||
+        urls_health(r->scheduler, r->unit) != URLS_OPEN)
+        return;
+    rollout_step_done(step);
+    *step = (struct rollout_step){
+        .verdict = ROLLOUT_WAITS,
+        .reason = xstrdup("all instances are updated, but a published URL is not served yet")};
+    follow_pod(r);
+    review_again_at(r, end_ms);
 }
 
 static void decide(struct review *r, struct steps *steps)
@@ -612,6 +663,7 @@ static void decide(struct review *r, struct steps *steps)
         decide_step(r, &step);
     }
     rollout_check_room(r, steps->body.n_changes == 0, &step);
+    await_repair(r, &step);
     if (step.verdict == ROLLOUT_WAITS && r->view->prepare_ms != 0 && !streq(r->view->waits_for, step.reason))
         scheduler_mark(r->scheduler, r->unit->name); /* A client may show the progress. */
     free(r->view->waits_for);
@@ -650,7 +702,8 @@ static void finish_later(const struct review *r, struct steps *steps)
     if (step.verdict == ROLLOUT_UPDATES)
         add_updates(r, &step, steps);
     else if (step.verdict == ROLLOUT_ENDS && !step.unfinished)
-        add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, "")->healthy = step.healthy;
+        add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE, "")->healthy =
+            step.healthy && urls_allow_healthy(r);
     rollout_step_done(&step);
 }
 
@@ -683,6 +736,28 @@ static void note_outlook(const struct review *r)
     r->view->outlook = outlook;
 }
 
+/* Another unit of the request could break a site before the leader has seen it served. */
+static bool request_asks_urls(const struct review *r)
+{
+    NAME_SET_FOREACH (entry, &r->scheduler->rollouts->asking)
+        if (agenda_find_view(r->scheduler, entry->name)->since == r->rollout->since)
+            return true;
+    return false;
+}
+
+static void note_urls(const struct review *r, bool may_step, struct steps *steps)
+{
+    if (urls_before_is_known(r, steps->out) && may_step)
+        steps->bytes += urls_before_fill(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_NOTE, ""));
+    follow_pod(r);
+}
+
+static void wait_for_request(const struct review *r)
+{
+    name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
+    review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
+}
+
 static void take_step(struct review *r, struct steps *steps)
 {
     const bool may_step = !r->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight && steps->bytes < STEPS_BYTES;
@@ -694,6 +769,10 @@ static void take_step(struct review *r, struct steps *steps)
     rollout_review_requests(r);
     if (registry_is_growing(r->scheduler->registry) || name_set_count(&r->scheduler->rollouts->postponed) > 0)
         review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
+    else if (urls_before_is_due(r))
+        note_urls(r, may_step, steps);
+    else if (request_asks_urls(r))
+        wait_for_request(r);
     else if (r->rollout->state == ROLLOUT_RUNNING && may_step && r->rollout->deferred)
         decide_deferred(r, steps);
     else if (r->rollout->state == ROLLOUT_RUNNING && may_step)
@@ -727,6 +806,17 @@ static void postpone(struct scheduler *scheduler, const struct registry_unit *te
     name_set_add(&scheduler->rollouts->postponed, template->name);
 }
 
+static void review_url_stage(const struct review *r)
+{
+    if (r->view->url_stage != r->rollout->url_stage)
+        r->view->all_stale = true;
+    r->view->url_stage = r->rollout->url_stage;
+    if (urls_before_is_due(r))
+        name_set_add(&r->scheduler->rollouts->asking, r->unit->name);
+    else
+        name_set_remove(&r->scheduler->rollouts->asking, r->unit->name);
+}
+
 /* Observes all instances before the first decision, which may depend on those of another rollout. */
 static void review_all(struct scheduler *scheduler, const struct name_set *due, struct steps *steps)
 {
@@ -751,6 +841,7 @@ static void review_all(struct scheduler *scheduler, const struct name_set *due, 
                                          .unit = unit,
                                          .rollout = rollout,
                                          .view = get_view(scheduler, unit, rollout)};
+        review_url_stage(&reviews[count]);
         review_instances(&reviews[count++]);
     }
     qsort(reviews, count, sizeof *reviews, compare_reviews);

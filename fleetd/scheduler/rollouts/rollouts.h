@@ -35,7 +35,9 @@ struct rollout_view {
     uint64_t before_ms;  /* How long it had got no further then: under earlier leaders. */
     bool counted;        /* The numbers above are known. */
     bool has_pulled_ahead;
-    char *waits_for; /* What the rollout waits for; "": nothing. */
+    unsigned url_stage;                      /* Of the revision, at the last review. */
+    uint64_t urls_begin_ms, urls_ordered_ms; /* The first and the last orders of urls_before.h; 0: none. */
+    char *waits_for;                         /* What the rollout waits for; "": nothing. */
     enum pause_outlook outlook;
     struct instance_watch *watches;
     bool all_stale;      /* A global unit has changed on all machines. */

@@ -22,12 +22,13 @@ struct instance_watch {
      * it. */
     bool unproven;
     enum instance_state state;
-    char *why;       /* Of the state, for people; "": it is good. */
-    bool placed;     /* A machine has carried out the new content. */
-    bool outdated;   /* The rollout has not updated the instance. */
-    bool was_active; /* It was active with the old content. */
-    bool lacks_port; /* That is the reason for its state. */
-    uint64_t due_ms; /* When the state changes if nothing happens; UINT64_MAX: never. */
+    char *why;            /* Of the state, for people; "": it is good. */
+    bool placed;          /* A machine has carried out the new content. */
+    bool outdated;        /* The rollout has not updated the instance. */
+    bool was_active;      /* It was active with the old content. */
+    bool lacks_port;      /* That, or a URL, is the reason for its state. */
+    bool has_passed_urls; /* The rollout has started its copy, and no URL holds that up. */
+    uint64_t due_ms;      /* When the state changes if nothing happens; UINT64_MAX: never. */
     /* With the new content, since the rollout began or was resumed: */
     uint64_t since;      /* registry_revision.since. */
     uint64_t generation; /* The watched one; 0: none. */
@@ -52,6 +53,8 @@ struct rollouts {
     struct name_set unstepped; /* Those that wait for the outcome of the command in flight. */
     struct name_set unplaced;  /* Those with an unplaced instance; due after marks.machines_changed. */
     struct name_set placing;   /* Those with an instance about to be placed; due after marks.all_placed. */
+    struct name_set
+        asking; /* Those that wait for urls_before.h, and with them the others of their request. */
 };
 
 /* The watch of a unit that is not global; NULL: no rollout has it. */

@@ -13,11 +13,9 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/health/url_fetch.h"
 #include "protocol/url_probe.h"
-#include "units/health/target.h"
-
-#define HEAD_MAX     16384 /* With the interim responses before the status line. */
-#define BODY_WAIT_MS 200u
+#include "units/health/visit.h"
 
 struct connection {
     int fd, cancel_fd;
@@ -79,12 +77,16 @@ static bool start_tls(struct connection *c, const char *name)
     return r == 0;
 }
 
-/* The request fits into the buffer of a new socket. */
-static bool send_request(const struct connection *c, const Fleet__UrlProbe *probe)
+static bool connect_to_copy(struct connection *c, const char *address, unsigned port)
 {
-    _cleanup_(freep) char *text = xasprintf("GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: fleet-probe\r\n"
-                                            "Accept: */*\r\nConnection: close\r\n\r\n",
-                                            probe->path, probe->name);
+    c->fd = url_fetch_connect(address, port);
+    return c->fd >= 0 && await(c, POLLOUT);
+}
+
+/* The request fits into the buffer of a new socket. */
+static bool send_request(const struct connection *c, const struct visit *visit)
+{
+    _cleanup_(freep) char *text = visit_request(visit);
     const size_t size = strlen(text);
 
     return (c->tls != NULL ? gnutls_record_send(c->tls, text, size)
@@ -103,37 +105,96 @@ static size_t receive(const struct connection *c, char *text, size_t size)
     return 0;
 }
 
-static unsigned without_response(const struct connection *c)
+static enum visit_step end_without_response(const struct connection *c, struct visit *visit, unsigned status)
 {
-    return now_ms() >= c->end_ms ? URL_PROBE_TIMED_OUT : URL_PROBE_NO_PROXY;
+    visit->status = now_ms() >= c->end_ms ? URL_STATUS_TIMED_OUT : status;
+    return VISIT_ENDS;
 }
 
-static unsigned read_status(struct connection *c)
+static enum visit_step read_response(struct connection *c, struct visit *visit)
 {
-    _cleanup_(freep) char *text = xcalloc(1, HEAD_MAX + 1);
-    const char *line;
-    unsigned status;
+    _cleanup_(freep) char *text = xcalloc(1, VISIT_HEAD_MAX + 1);
+    enum visit_step step = VISIT_READS;
 
-    for (size_t size = 0, n; health_response_judge(text, &line) == HEALTH_RESPONSE_INCOMPLETE; size += n) {
-        n = size < HEAD_MAX ? receive(c, text + size, HEAD_MAX - size) : 0;
+    for (size_t size = 0, n; step == VISIT_READS; size += n) {
+        n = receive(c, text + size, VISIT_HEAD_MAX - size);
         if (n == 0)
-            return without_response(c);
+            return end_without_response(c, visit, URL_STATUS_CLOSED);
+        step = visit_read(visit, text);
     }
-    status = health_response_status(line);
-    /* The proxy would log a response that is not read to its end as an error. */
-    c->end_ms = MIN(c->end_ms, now_ms() + BODY_WAIT_MS);
-    while (receive(c, text, HEAD_MAX) > 0)
+    c->end_ms = MIN(c->end_ms, now_ms() + VISIT_BODY_WAIT_MS);
+    while (now_ms() < c->end_ms && receive(c, text, VISIT_HEAD_MAX) > 0)
         ;
-    return status;
+    return step;
+}
+
+static bool open_connection(struct connection *c, const Fleet__UrlProbe *probe,
+                            const struct visit_route *route)
+{
+    if (probe->is_direct)
+        return connect_to_copy(c, probe->address, route->port);
+    return connect_to_proxy(c, route->port) && (!route->is_https || start_tls(c, route->name));
+}
+
+static enum visit_step exchange(const Fleet__UrlProbe *probe, struct visit *visit, uint64_t end_ms,
+                                int cancel_fd)
+{
+    _cleanup_(connection_done) struct connection c = {.fd = -1, .cancel_fd = cancel_fd, .end_ms = end_ms};
+
+    if (!open_connection(&c, probe, visit->route) || !send_request(&c, visit))
+        return end_without_response(&c, visit, URL_STATUS_REFUSED);
+    return read_response(&c, visit);
+}
+
+/* A query without routes is for one request. */
+static json_t *answer_request(const Fleet__UrlProbe *probe, int cancel_fd)
+{
+    _cleanup_(visit_done) struct visit visit = {0};
+    unsigned status = URL_PROBE_NO_PROXY;
+
+    visit_add_route(&visit, probe->is_https, probe->name, probe->path, probe->port);
+    visit_begin(&visit, 0);
+    exchange(probe, &visit, now_ms() + url_probe_wait_ms(probe->wait_ms), cancel_fd);
+    if (visit.status == URL_STATUS_TIMED_OUT)
+        status = URL_PROBE_TIMED_OUT;
+    else if (visit.status >= 200)
+        status = visit.status;
+    return json_pack("{s:i}", "status", (int)status);
+}
+
+static json_t *answer_visit(const Fleet__UrlProbe *probe, int cancel_fd)
+{
+    const uint64_t end_ms = now_ms() + url_visit_wait_ms(probe->wait_ms);
+    _cleanup_(visit_done) struct visit visit = {.forwarded_for = probe->is_direct ? URL_PROBE_SOURCE : NULL};
+
+    for (size_t i = 0; i < probe->n_routes; i++) {
+        const Fleet__UrlRoute *route = probe->routes[i];
+
+        visit_add_route(&visit, route->is_https, route->name, route->path, route->port);
+    }
+    for (size_t i = 0; i < probe->n_foreign; i++)
+        strlist_add(&visit.foreign, probe->foreign[i]);
+    for (size_t i = 0; i < probe->n_protected_paths; i++)
+        strlist_add(&visit.protected_paths, probe->protected_paths[i]);
+    visit_begin(&visit, probe->first_route);
+    while (exchange(probe, &visit, end_ms, cancel_fd) == VISIT_FOLLOWS)
+        ;
+    return json_pack("{s:i, s:b}", "status", (int)visit.status, "redirected", visit.redirects > 0);
+}
+
+static bool is_valid(const Fleet__UrlProbe *probe)
+{
+    if (probe == NULL)
+        return false;
+    for (size_t i = 0; i < probe->n_routes; i++)
+        if (probe->routes[i]->path[0] != '/')
+            return false;
+    return probe->n_routes > 0 ? probe->first_route < probe->n_routes : probe->path[0] == '/';
 }
 
 json_t *url_probe_answer(const Fleet__UrlProbe *probe, int cancel_fd)
 {
-    const uint64_t wait_ms = url_probe_wait_ms(probe != NULL ? probe->wait_ms : 0);
-    _cleanup_(connection_done) struct connection c = {
-        .fd = -1, .cancel_fd = cancel_fd, .end_ms = now_ms() + wait_ms};
-    const bool is_sent = probe != NULL && connect_to_proxy(&c, probe->port) &&
-                         (!probe->is_https || start_tls(&c, probe->name)) && send_request(&c, probe);
-
-    return json_pack("{s:i}", "status", (int)(is_sent ? read_status(&c) : without_response(&c)));
+    if (!is_valid(probe))
+        return json_pack("{s:i}", "status", (int)URL_PROBE_NO_PROXY);
+    return probe->n_routes > 0 ? answer_visit(probe, cancel_fd) : answer_request(probe, cancel_fd);
 }

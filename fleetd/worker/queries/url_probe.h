@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Answers HOST_QUESTION_URL (protocol/url_probe.h). The request never leaves the loopback interface, and only
- * the status of the response is passed on. Blocks for URL_PROBE_MS at most. */
+/* Answers HOST_QUESTION_URL (protocol/url_probe.h). No request leaves the host, and only
+ * the status of the last response is passed on. Blocks for URL_PROBE_MAX_MS at most. */
 #pragma once
 
 #include <jansson.h>

@@ -26,6 +26,7 @@
 #include "fleetd/scheduler/rollouts/retry.h"
 #include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
+#include "fleetd/scheduler/urls/verdict.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_table.h"
 
@@ -689,4 +690,16 @@ size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of
 {
     assert(ret_of == NULL);
     return scheduler->missing != NULL;
+}
+
+/* No machine has requested a URL. */
+enum urls_health urls_health(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return URLS_HEALTHY;
+}
+
+struct url_response urls_best_response(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                       const struct published_url *url)
+{
+    return (struct url_response){.status = URL_STATUS_NONE};
 }

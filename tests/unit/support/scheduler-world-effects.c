@@ -531,6 +531,7 @@ void carry_out(struct world *w, struct effects *effects)
         case EFFECT_SERVICES: do_services(w, effect); break;
         case EFFECT_LOG: w->logs++; break;
         case EFFECT_ANSWER: strlist_copy(&w->answer, &effect->names); break;
+        case EFFECT_ASK_URLS: break;
         case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
         case EFFECT_PREPARE: do_prepare(w, effect); break;
         case EFFECT_RESOLVE: strlist_add(&w->resolving, effect->machine_id); break;

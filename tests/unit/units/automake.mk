@@ -3,6 +3,7 @@ UNIT_TESTS += \
 	tests/unit/units/test-credential-uses \
 	tests/unit/units/test-exec-line \
 	tests/unit/units/test-health \
+	tests/unit/units/test-visit \
 	tests/unit/units/test-instances \
 	tests/unit/units/test-job-warnings \
 	tests/unit/units/test-loose \

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Requests published URLs for a client. The URLs and the ports come from the registry, never from the client.
+ */
+#pragma once
+
+#include "fleetd/api/request.h"
+#include "units/publish.h"
+
+#define URL_REQUESTS_MAX 64u
+
+struct url_request {
+    const struct registry_unit *unit; /* It has the history. */
+    const struct published_url *url;  /* Of its newest revision. */
+    uint64_t wait_ms;                 /* For this URL with its redirects. */
+    json_t *item;                     /* Borrowed from the response. It gets the members of a URLProbe. */
+};
+
+/* Requests the URLs side by side, through a proxy and its redirects, and from an instance where the proxy
+ * hides the response. Then it records the successes, and answers with 'response', which it takes over. It
+ * uses the request's work, and needs FEATURE_LEVEL_URL_VERDICTS. */
+int api_urls_probe(struct api_request *request, const struct url_request *requests, size_t count,
+                   json_t *response);
+
+/* What the copies of the unit's newest revision have last responded to their machines; NULL: nothing. The
+ * caller owns it. */
+json_t *api_url_last_response(const struct api_request *request, const struct registry_unit *unit,
+                              const struct published_url *url);
+
+/* ---- for url_visits.c ---- */
+
+/* The unit file that a request reaches; "": unknown, because a rollout has not ended. */
+const char *url_responding_hash(const struct registry_unit *unit);
+/* Whether the registry would learn nothing from a success. */
+bool url_is_recorded(const struct registry *registry, const struct registry_unit *unit,
+                     const struct published_url *url);
+/* What a proxy's status from 500 on means. Static. */
+const char *url_proxy_cause(unsigned status);
