@@ -139,6 +139,7 @@ export interface Unit extends Placed {
   restarts: number;
   image?: string;
   imageDigest?: string;
+  release?: string;
   global?: boolean;
   job?: boolean;
   replicas?: number;
@@ -171,6 +172,11 @@ export interface Revision {
   created: number | null;
   image?: string;
   imageDigest?: string;
+  release?: string;
+  releaseNumber?: number;
+  login?: string;
+  commit?: string;
+  dirty?: boolean;
 }
 
 export interface Rollout extends Revision {

@@ -73,11 +73,23 @@ export function cpus(percent) {
 }
 
 /**
- * "registry.example/web:2 (3f9a1c07be52)"
- * @param {{image?: string, imageDigest?: string}} container
+ * "registry.example/web:2 (3f9a1c07be52)". A released tag replaces the one in the unit file.
+ * @param {{image?: string, imageDigest?: string, release?: string}} container
  */
-export function imageName({ image, imageDigest }) {
-  return image && imageDigest && !image.includes("@") ? `${image} (${imageDigest.replace("sha256:", "").slice(0, 12)})` : image;
+export function imageName({ image, imageDigest, release }) {
+  if (!image || image.includes("@")) return image;
+  const name = release ? `${image.replace(/:[^:/]*$/, "")}:${release}` : image;
+  return imageDigest ? `${name} (${imageDigest.replace("sha256:", "").slice(0, 12)})` : name;
+}
+
+/**
+ * "Release 7, commit 1a2b3c4-dirty". A client can state any text as its commit.
+ * @param {{releaseNumber?: number, commit?: string, dirty?: boolean}} revision
+ */
+export function releaseName({ releaseNumber, commit, dirty }) {
+  if (!releaseNumber) return "";
+  if (!commit) return `Release ${releaseNumber}`;
+  return `Release ${releaseNumber}, commit ${/^[0-9a-f]+$/.test(commit) ? commit.slice(0, 7) : commit}${dirty ? "-dirty" : ""}`;
 }
 
 /** @param {string} text */

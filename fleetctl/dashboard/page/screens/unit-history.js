@@ -4,7 +4,7 @@
 /** @import { Context, Overview, Revision, Tab } from "../types.js" */
 import { get } from "../core/api.js";
 import { h } from "../core/dom.js";
-import { imageName } from "../core/format.js";
+import { imageName, releaseName } from "../core/format.js";
 import { Resource } from "../core/resource.js";
 import { href } from "../core/route.js";
 import { card, detail, empty, loaded, table, time } from "../parts/basics.js";
@@ -37,13 +37,14 @@ export function revisionsTab({ route }) {
   });
   const fileLink = (/** @type {Revision} */ { revision }) =>
     h("a", { href: href("units", route.name, { tab: "file", revision }) }, `Revision ${revision}`);
+  const details = (/** @type {Revision} */ one) => [releaseName(one), imageName(one), one.message, one.reason].map(detail);
   return {
     resources: () => [history],
     view: () => card("Revisions", loaded(history, (revisions) => revisions.length === 0 ? empty("No revisions are recorded.") :
       table(revisions, ({ revision }) => revision, [
         { title: "Rollout", class: "tight", cell: ({ state }) => badge(state) },
-        { title: "Revision", cell: (one) => [fileLink(one), [imageName(one), one.message, one.reason].map(detail)] },
-        { title: "By", class: "wide", cell: ({ user }) => user },
+        { title: "Revision", cell: (one) => [fileLink(one), details(one)] },
+        { title: "By", class: "wide", cell: ({ user, login }) => login ? [login, detail(`as ${user}`)] : user },
         { title: "Created", class: "tight number", cell: ({ created }) => time(created) },
       ]))),
   };
