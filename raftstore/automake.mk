@@ -84,6 +84,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/events/problems.c raftstore/registry/events/problems.h \
 	raftstore/registry/record_runs.c \
 	raftstore/registry/registry.c raftstore/registry/registry.h \
+	raftstore/registry/releases/advice.c raftstore/registry/releases/advice.h \
 	raftstore/registry/releases/recording.c \
 	raftstore/registry/releases/releases.c raftstore/registry/releases/releases.h raftstore/registry/releases/store.h \
 	raftstore/registry/releases/undo.c raftstore/registry/releases/undo.h \

@@ -336,6 +336,7 @@ components:
       properties:
         <<: *revision
         canRollBack: {type: boolean, description: "Another revision was healthy before."}
+        rollbackArgument: {type: string, description: "Only if it is paused, and came with the newest release: its application, as fleetctl rollback takes it."}
         instances: {$ref: CountOrNull}
         updated: {$ref: CountOrNull, description: "The instances with the new revision."}
         healthyInstances: {$ref: CountOrNull, description: "The healthy ones among those."}

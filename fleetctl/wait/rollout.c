@@ -210,6 +210,7 @@ static void end_paused(struct rollout_follower *f, const char *name, const json_
 {
     const char *reason =
         json_string_value(json_object_get(rollout, "currentReason")) ?: ctl_api_text(rollout, "reason");
+    const char *argument = json_string_value(json_object_get(rollout, "rollbackArgument")) ?: name;
     const bool may_go_back = has_earlier(f, name, rollout);
     _cleanup_(json_decrefp) json_t *homeless = find_homeless(rollout);
 
@@ -220,10 +221,10 @@ static void end_paused(struct rollout_follower *f, const char *name, const json_
         say_failed_start(f->ctl, rollout);
     print_error("Rollout of %s paused: %s", name, reason);
     if (may_go_back && is_broken(rollout))
-        print_error("To undo:     fleetctl rollback %s", name);
+        print_error("To undo:     fleetctl rollback %s", argument);
     print_error("To continue: fleetctl resume %s", name);
     if (may_go_back && !is_broken(rollout))
-        print_error("To undo:     fleetctl rollback %s", name);
+        print_error("To undo:     fleetctl rollback %s", argument);
 }
 
 /* For a rollout that has ended and is not healthy: names the instances that keep their old content because

@@ -29,6 +29,7 @@
 #include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -158,7 +159,10 @@ json_t *api_rollout_json(const struct api_request *request, const struct registr
     if (registry_newest_revision(unit)->state == ROLLOUT_PAUSED) {
         _cleanup_(freep) char *text =
             scheduler_pause_text(api_scheduler(request), unit->name, registry_newest_revision(unit)->reason);
+        _cleanup_(freep) char *argument = release_rollback_argument(api_registry(request), unit);
 
+        if (!streq(argument, unit->name))
+            http_json_set_text(json, "rollbackArgument", argument);
         if (!streq(text, registry_newest_revision(unit)->reason))
             http_json_set_text_or_empty(json, "currentReason", text);
     }

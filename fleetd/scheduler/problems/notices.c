@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/notices.h"
+#include "raftstore/registry/releases/advice.h"
 
 #define REQUESTS_TOPIC    "requests" /* A proxy reports a failing site on this topic. */
 #define RECENT_RELEASE_MS (UINT64_C(24) * 3600 * 1000)
@@ -55,7 +56,8 @@ static char *reason_of_site(const struct scheduler *scheduler, const struct regi
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, notice->unit);
     const struct registry_revision *release = registry_newest_revision(unit);
-    _cleanup_(freep) char *rollback = problem_advice("fleetctl rollback %s", unit->name);
+    _cleanup_(freep) char *argument = release_rollback_argument(scheduler->registry, unit),
+                          *rollback = problem_advice("fleetctl rollback %s", argument);
 
     if (registry_rollback_target(unit, 0) == NULL)
         return xstrdup(notice->text);

@@ -27,6 +27,7 @@
 #include "fleetd/scheduler/urls/served_sites.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "raftstore/registry/releases/advice.h"
 
 /* ---- what the registry knows ---- */
 
@@ -41,11 +42,12 @@ static void find_stuck_rollout(const struct scheduler *scheduler, const struct r
                                struct findings *out)
 {
     const struct registry_revision *rollout = stuck_rollout(unit);
-    _cleanup_(freep) char *reason = NULL;
+    _cleanup_(freep) char *reason = NULL, *argument = NULL;
     struct finding *finding;
 
     if (rollout == NULL)
         return;
+    argument = release_rollback_argument(scheduler->registry, unit);
     reason = scheduler_pause_text(scheduler, unit->name, rollout->reason);
     finding = findings_add(out, PROBLEM_ROLLOUT_STUCK, "",
                            xasprintf("revision %u is paused: %s", rollout->number, reason));
@@ -54,6 +56,8 @@ static void find_stuck_rollout(const struct scheduler *scheduler, const struct r
         finding->advice = problem_advice("fleetctl resume %s", unit->name);
     else if (registry_revision_before(unit) == NULL) /* There is nothing to roll back to. */
         finding->advice = problem_kind_advice(PROBLEM_UNIT_FAILED, unit->name);
+    else
+        finding->advice = problem_kind_advice(PROBLEM_ROLLOUT_STUCK, argument);
 }
 
 /* Whether a user has stopped the loaded unit, and so accepts its failure. "fleetctl stop" launches and loads

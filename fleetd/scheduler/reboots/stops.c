@@ -15,6 +15,7 @@
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/homes.h"
+#include "raftstore/registry/releases/advice.h"
 #include "units/credentials/missing.h"
 
 /* An older revision serves, because the machine could not start the assigned one. */
@@ -87,9 +88,13 @@ static char *start_obstacle(const struct scheduler *scheduler, const struct host
 {
     if (scheduler_home_is_disputed(scheduler, unit))
         return scheduler_home_gone_text(scheduler, unit);
-    if (serves_instead(host_report(host, unit->name), unit))
+    if (serves_instead(host_report(host, unit->name), unit)) {
+        _cleanup_(freep) char *argument =
+            release_rollback_argument(scheduler->registry, registry_history_owner(scheduler->registry, unit));
+
         return xasprintf("its new revision has failed there: repair it, or run: fleetctl rollback %s",
-                         registry_history_owner(scheduler->registry, unit)->name);
+                         argument);
+    }
     return lost_credential(scheduler, host, unit);
 }
 
