@@ -7,7 +7,17 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-enum era { ERA_EXACT = 1, ERA_FIRST_FLEET, ERA_UNLISTED, ERA_2_11, ERA_2_12, ERA_3_1, ERA_3_2, ERA_COUNT };
+enum era {
+    ERA_EXACT = 1,
+    ERA_FIRST_FLEET,
+    ERA_UNLISTED,
+    ERA_2_11,
+    ERA_2_12,
+    ERA_3_1,
+    ERA_3_2,
+    ERA_3_3,
+    ERA_COUNT
+};
 
 /* Each name is between spaces. The first fleet also had "destroy", but an abbreviation that could mean
  * something else destroys nothing. */
@@ -28,6 +38,7 @@ static const char *const names[ERA_COUNT] = {
         "--lost --network --no-build --now --package --prepare --replace-machine --snapshot --undo "
         "--regenerate "
         "--update-credentials ",
+    [ERA_3_3] = " list-releases --release ",
 };
 
 static enum era era_of(const char *name)

@@ -189,6 +189,12 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/reboots/follow.c fleetctl/reboots/follow.h \
 	fleetctl/reboots/list.c \
 	fleetctl/reboots/reboot.c \
+	fleetctl/releases/commit.c fleetctl/releases/commit.h \
+	fleetctl/releases/list.c \
+	fleetctl/releases/record.c fleetctl/releases/record.h \
+	fleetctl/releases/rollback.c \
+	fleetctl/releases/statement.c fleetctl/releases/statement.h \
+	fleetctl/releases/undo.c fleetctl/releases/undo.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
 	fleetctl/run/machines.c fleetctl/run/machines.h \
@@ -242,7 +248,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/resolve.c \
 	fleetctl/verbs/release.c \
 	fleetctl/verbs/restart.c \
-	fleetctl/verbs/rollout.c \
+	fleetctl/verbs/rollout.c fleetctl/verbs/rollout.h \
 	fleetctl/verbs/rotate-authority.c \
 	fleetctl/verbs/restore.c \
 	fleetctl/verbs/run.c \

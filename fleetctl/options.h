@@ -131,6 +131,7 @@ struct ctl_options {
     bool dry_run, at_once, prune, pull, no_build, purge, fatal_warnings;
     char *message, *if_unchanged, *as, *tag; /* NULL: not given. */
     int to;                                  /* A revision; 0: not given. */
+    int release;                             /* Its number; 0: not given. */
     struct strlist revisions;                /* --revision */
     bool generated;
     bool regenerate, update_credentials; /* For a Compose file. */

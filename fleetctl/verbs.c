@@ -140,7 +140,8 @@ const struct verb verbs[] = {
     /* Help is made from this table, so main.c runs it. */
     {"help", VERBS_OWN, "[COMMAND]", "Show help", NULL, 0, 1, NULL, "", .offline = true},
     {"history", VERBS_UPDATES, "UNIT|PATTERN...", "Show the revisions and events of units",
-     "Lists the latest revisions of each unit file: author, time, message and the result of the rollout. "
+     "Lists the latest revisions of each unit file: author, commit, time, message and the result of the "
+     "rollout. "
      "Then lists events such as starts, stops and moves. Fields of the revisions: {fields}.",
      1, ANY, "No unit given", LIST "label", .run = verb_history, .listing = &revisions_listing,
      .examples = {"history web@"}},
@@ -216,6 +217,14 @@ const struct verb verbs[] = {
     {"list-reboots", VERBS_MACHINES, "", "List the queue of rolling reboots",
      "The reason says why a reboot waits or has failed. Fields: {fields}.", 0, 0, NULL, LIST,
      .run = verb_list_reboots, .listing = &reboots_listing},
+    {"list-releases", VERBS_UPDATES, "[APP/]", "List the releases of applications",
+     "A release is what one \"apply\", \"release\" or \"rollback\" has changed in an application. The newest "
+     "one "
+     "comes first. The cluster has authenticated the user; the login name and the commit are what the client "
+     "has "
+     "stated. Fields: {fields}.",
+     0, 1, NULL, LIST, .run = verb_list_releases, .listing = &releases_listing,
+     .examples = {"list-releases shop/"}},
     {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
      "Fields: {fields}.", 0, ANY, NULL, LIST "label", .listing = &rollouts_listing},
     {"list-runs", VERBS_JOBS, "[UNIT|PATTERN...]", "List job runs and queued jobs",
@@ -328,10 +337,15 @@ const struct verb verbs[] = {
     {"revoke-client-cert", VERBS_CLUSTER, "NAME|SERIAL...", "Revoke client certificates",
      "A NAME revokes all certificates with that name.", 1, ANY, "No certificates given", "",
      .run = verb_revoke_client_cert},
-    {"rollback", VERBS_UPDATES, "UNIT|PATTERN...", "Roll units back to an earlier revision",
-     "Restores the last healthy revision, or the one given with --to, as a rolling update that follows the "
-     "unit's Update* options. \"history\" lists the revisions.",
-     1, ANY, "No units given", "to message label no-block deadline full", .run = verb_rollback,
+    {"rollback", VERBS_UPDATES, "UNIT|PATTERN...", "Undo a release, or roll units back",
+     "For an application, such as shop/, undoes its newest release, and changes no other unit. A second "
+     "rollback goes "
+     "further back. Jobs do not run again, and data stays as it is. \"list-releases\" lists the releases. "
+     "Any other "
+     "unit gets its last healthy revision, or the one given with --to; \"history\" lists the revisions. Each "
+     "unit changes by a rolling update that follows its Update* options.",
+     1, ANY, "No units given",
+     "release to dry-run force:rollback message label no-block deadline full output", .run = verb_rollback,
      .use = APPLICATION_STOP, .examples = {"rollback shop/", "rollback --to=3 web@"}},
     {"rotate-authority", VERBS_CLUSTER, "", "Replace the cluster's certificate authority",
      "All machines first trust the new certificate authority (CA), then get certificates from it, and then "
@@ -456,10 +470,12 @@ static const struct {
     {"nodes", "is \"fleetctl list-machines\""},
     {"ps", "is \"fleetctl list-units\""},
     {"reenable", "is not needed: a unit started with \"fleetctl start\" starts again after a reboot"},
+    {"releases", "is \"fleetctl list-releases\""},
     {"reload-or-restart", "is \"fleetctl reload UNIT || fleetctl restart UNIT\""},
-    {"revert", "is \"fleetctl rollback UNIT\""},
+    {"revert", "is \"fleetctl rollback APP/\" or \"fleetctl rollback UNIT\""},
     {"rm", "is \"fleetctl destroy UNIT\""},
     {"rollout", "is \"fleetctl list-rollouts\", \"pause\", \"resume\" or \"rollback\""},
+    {"undo", "is \"fleetctl rollback APP/\""},
     {"units", "is \"fleetctl list-units\""},
     {"unmask", "is \"fleetctl start UNIT\""},
 };

@@ -96,6 +96,7 @@ verb_run verb_list_data;
 verb_run verb_list_machines;
 verb_run verb_list_members;
 verb_run verb_list_reboots;
+verb_run verb_list_releases;
 verb_run verb_list_runs;
 verb_run verb_list_services;
 verb_run verb_list_timers;
@@ -141,7 +142,7 @@ verb_run verb_verify;
 verb_run verb_version;
 
 extern const struct listing data_listing, mirrors_listing, notices_listing;
-extern const struct listing addons_listing;
+extern const struct listing addons_listing, releases_listing;
 extern const struct listing applications_listing, client_certs_listing, credentials_listing,
     join_tokens_listing, machines_listing, members_listing, reboots_listing, revisions_listing,
     rollouts_listing, runs_listing, services_listing, settings_listing, timers_listing, unit_files_listing,

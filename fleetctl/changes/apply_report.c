@@ -52,20 +52,27 @@ static void add_units(json_t *report, const struct ctl *ctl, const struct change
     json_object_set_new(report, "version", json_integer(change->version));
 }
 
+void apply_report_end_with(struct ctl *ctl, json_t *members, int code)
+{
+    _cleanup_(json_decrefp) json_t *report =
+        json_pack("{s:i, s:b}", "exitStatus", code, "dryRun", ctl->options.dry_run);
+    _cleanup_(strlist_done) struct strlist messages = {0};
+
+    output_divert_end(&messages);
+    json_object_update(report, members);
+    json_object_set_new(report, "messages", ctl_api_array(&messages));
+    listing_print_json(ctl, report);
+    json_decref(TAKE_PTR(ctl->results));
+}
+
 void apply_report_end(struct ctl *ctl, const struct change_request *change, int code)
 {
-    _cleanup_(json_decrefp) json_t *report = NULL;
-    _cleanup_(strlist_done) struct strlist messages = {0};
+    _cleanup_(json_decrefp) json_t *members = NULL;
 
     if (ctl->results == NULL)
         return;
-    output_divert_end(&messages);
-    report = json_pack("{s:i, s:b, s:n, s:n, s:[], s:[]}", "exitStatus", code, "dryRun", ctl->options.dry_run,
-                       "changed", "version", "units", "messages");
+    members = json_pack("{s:n, s:n, s:[]}", "changed", "version", "units");
     if (change != NULL)
-        add_units(report, ctl, change);
-    for (size_t i = 0; i < messages.count; i++)
-        json_array_append_new(json_object_get(report, "messages"), json_string(messages.items[i]));
-    listing_print_json(ctl, report);
-    json_decref(TAKE_PTR(ctl->results));
+        add_units(members, ctl, change);
+    apply_report_end_with(ctl, members, code);
 }

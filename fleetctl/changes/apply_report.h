@@ -11,3 +11,6 @@ void apply_report_begin(struct ctl *ctl);
 
 /* Prints the object. 'change' is the accepted request, or NULL. 'code' is the command's exit status. */
 void apply_report_end(struct ctl *ctl, const struct change_request *change, int code);
+
+/* The same for a command with other members between "dryRun" and "messages". Only with that option. */
+void apply_report_end_with(struct ctl *ctl, json_t *members, int code);

@@ -65,6 +65,24 @@ static char *follow(const char *directory, const char *name, const char *prefix)
     return name[0] == '/' ? xstrdup(name) : xasprintf("%s/%s", directory, name);
 }
 
+bool checkout_find(const char *real, struct checkout *ret)
+{
+    char *top = find_top(real);
+
+    if (top == NULL)
+        return false;
+    *ret = (struct checkout){.top = top, .git = follow(top, ".git", "gitdir: ")};
+    ret->common = follow(ret->git, "commondir", "");
+    return true;
+}
+
+void checkout_done(struct checkout *checkout)
+{
+    free(checkout->top);
+    free(checkout->git);
+    free(checkout->common);
+}
+
 static void add_first_commit(const char *git, struct strbuf *marks)
 {
     /* Without a protocol, a partial clone fetches nothing, and so runs no command of its configuration. */

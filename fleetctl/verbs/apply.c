@@ -12,6 +12,7 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
+#include "fleetctl/releases/statement.h"
 #include "fleetctl/sources.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/goals.h"
@@ -33,11 +34,19 @@ static int fail(const struct err *err, int r)
     return ctl_fail(err, r, "Error applying units");
 }
 
-/* ---- read, build and compare: these change nothing in the cluster ---- */
+/* ---- read, state, build and compare: these change nothing in the cluster ---- */
 
 static int stage_read(struct apply *apply)
 {
     return apply_request_read(&apply->request, sources_open(apply->ctl, apply->args, true), apply->args);
+}
+
+/* Before the build, during which the user may go on editing. */
+static int stage_state(struct apply *apply)
+{
+    if (!apply->ctl->options.dry_run)
+        json_object_set_new(apply->request.change.more, "source", statement_new(apply->args));
+    return CTL_EXIT_DONE;
 }
 
 static int stage_build(struct apply *apply)
@@ -203,7 +212,8 @@ static int stage_wait(struct apply *apply)
 
 int verb_apply(struct ctl *ctl, const struct strlist *args)
 {
-    static stage_fn *const stages[] = {stage_read, stage_build, stage_compare, stage_send, stage_wait};
+    static stage_fn *const stages[] = {stage_read,    stage_state, stage_build,
+                                       stage_compare, stage_send,  stage_wait};
     struct apply apply = {.ctl = ctl, .args = args};
     int code = CTL_EXIT_DONE;
 

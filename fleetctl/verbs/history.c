@@ -13,18 +13,9 @@
 #include "fleetctl/changes/unit_questions.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/releases/record.h"
 #include "fleetctl/verbs.h"
 #include "units/name.h"
-
-/* The API has the names of other users, and keeps "uid 0" for scripts. */
-static char *cell_user(struct ctl *ctl, const json_t *entity)
-{
-    static const char root[] = "uid 0 on ";
-    const char *user = ctl_api_text(entity, "user");
-
-    return isatty(STDOUT_FILENO) && str_has_prefix(user, root) ? xasprintf("root on %s", user + strlen(root))
-                                                               : xstrdup(user);
-}
 
 static char *cell_digest(struct ctl *ctl, const json_t *entity)
 {
@@ -50,7 +41,7 @@ static char *cell_reason(struct ctl *ctl, const json_t *entity)
     return xstrdup(waits[0] != '\0' ? waits : ctl_api_text(entity, "reason"));
 }
 
-/* The reason for a move ends with the user who asked for it. It names root as cell_user() does. */
+/* The reason for a move ends with the user who asked for it. It names root as record_cell_user() does. */
 static char *cell_event_reason(struct ctl *ctl, const json_t *entity)
 {
     static const char root[] = "(uid 0 on ";
@@ -73,7 +64,7 @@ static const struct listing_field rollout_fields[] = {
     {"unit", CELL_TEXT, .key = "name"},       {"revision", CELL_NUMBER, .key = "revision"},
     {"state", CELL_TEXT, .key = "state"},     {"progress", .compute = cell_progress},
     {"changed", CELL_TIME, .key = "changed"}, {"reason", .compute = cell_reason},
-    {"user", .compute = cell_user},           {"message", CELL_TEXT, .key = "message"},
+    {"user", .compute = record_cell_user},    {"message", CELL_TEXT, .key = "message"},
     {"labels", .kind = CELL_LABELS},
 };
 
@@ -89,11 +80,12 @@ const struct listing rollouts_listing = {
 
 static const struct listing_field history_fields[] = {
     {"revision", CELL_NUMBER, .key = "revision"}, {"state", CELL_TEXT, .key = "state"},
-    {"created", CELL_TIME, .key = "created"},     {"user", .compute = cell_user},
+    {"created", CELL_TIME, .key = "created"},     {"user", .compute = record_cell_user},
     {"message", CELL_TEXT, .key = "message"},     {"reason", .compute = cell_reason},
     {"hash", CELL_HASH, .key = "hash"},           {"digest", .compute = cell_digest},
     {"resolved-by", .compute = cell_resolved_by}, {"release", CELL_TEXT, .key = "release"},
-    {"releaser", CELL_TEXT, .key = "releaser"},
+    {"releaser", CELL_TEXT, .key = "releaser"},   {"login", CELL_TEXT, .key = "login"},
+    {"commit", .compute = record_cell_commit},    {"release-number", CELL_NUMBER, .key = "releaseNumber"},
 };
 
 const struct listing revisions_listing = {
@@ -101,24 +93,38 @@ const struct listing revisions_listing = {
     .default_fields = "revision,state,created,user,message,reason",
 };
 
-/* For a unit with a release, which no older script knows. */
-static const struct listing releases_listing = {
-    LISTING_FIELDS(history_fields),
-    .default_fields = "revision,state,created,user,release,digest,message,reason",
-};
-
-static bool has_release(const json_t *revisions)
+static bool any_has(const json_t *revisions, const char *key)
 {
     JSON_FOREACH (revision, revisions)
-        if (json_object_get(revision, "release") != NULL)
+        if (ctl_api_text(revision, key)[0] != '\0')
             return true;
     return false;
 }
 
+/* Only a unit with a released tag has those columns, which no older script knows. What clients have stated
+ * comes behind all older columns, except on a terminal. */
+static int print_revisions(struct ctl *ctl, const json_t *revisions)
+{
+    const bool has_tag = any_has(revisions, "release"),
+               has_statement = any_has(revisions, "login") || any_has(revisions, "commit");
+    _cleanup_(freep) char *for_scripts = xasprintf("revision,state,created,user,%smessage,reason%s",
+                                                   has_tag ? "release,digest," : "",
+                                                   has_statement ? ",login,commit" : ""),
+                          *for_people =
+                              xasprintf("revision,state,created,user?,login,commit,%smessage,reason",
+                                        has_tag ? "release,digest?," : "");
+    struct listing listing = revisions_listing;
+
+    listing.default_fields = for_scripts;
+    if (has_statement)
+        listing.terminal_fields = for_people;
+    return listing_print(ctl, &listing, revisions);
+}
+
 static const struct listing_field event_fields[] = {
-    {"at", CELL_TIME, .key = "at"},       {"unit", CELL_TEXT, .key = "name"},
-    {"event", CELL_TEXT, .key = "event"}, {"machine", CELL_MACHINE, .key = "machineID"},
-    {"user", .compute = cell_user},       {"reason", .compute = cell_event_reason},
+    {"at", CELL_TIME, .key = "at"},        {"unit", CELL_TEXT, .key = "name"},
+    {"event", CELL_TEXT, .key = "event"},  {"machine", CELL_MACHINE, .key = "machineID"},
+    {"user", .compute = record_cell_user}, {"reason", .compute = cell_event_reason},
 };
 
 static const struct listing events = {
@@ -152,7 +158,7 @@ static int print_history(struct ctl *ctl, const char *name, const json_t *histor
 
     if (list == NULL)
         note_template(ctl, name);
-    code = listing_print(ctl, has_release(list) ? &releases_listing : &revisions_listing, list);
+    code = print_revisions(ctl, list);
     if (code != CTL_EXIT_DONE || ctl->options.fields != NULL || happened == NULL)
         return code;
     putchar('\n');

@@ -12,6 +12,7 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/pull.h"
+#include "fleetctl/releases/statement.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/url_probe.h"
 #include "protocol/api_reasons.h"
@@ -24,6 +25,7 @@ struct release {
     struct ctl *ctl;
     struct cluster_units stored;
     struct strlist names;
+    json_t *statement;
     json_t *ticket;               /* Of the first pull. */
     struct apply_request request; /* Without files. */
 };
@@ -32,6 +34,7 @@ static void release_done(struct release *release)
 {
     cluster_units_done(&release->stored);
     strlist_done(&release->names);
+    json_decref(release->statement);
     json_decref(release->ticket);
     apply_request_done(&release->request);
 }
@@ -131,6 +134,7 @@ static int send_release(struct release *release, struct err *err)
         return r;
     body = json_pack("{s:O, s:O*, s:s*, s:s*, s:b}", "units", items, "ticket", release->ticket, "tag", o->tag,
                      "message", o->message, "dryRun", o->dry_run);
+    json_object_set(body, "source", release->statement);
     r = ctl_api_call(release->ctl->api, "POST", "releases", body, 0, &reply, err);
     if (r < 0)
         return r;
@@ -161,6 +165,7 @@ static int begin(struct release *release, const struct strlist *args)
         return code;
     for (size_t i = 0; i < release->names.count; i++)
         url_probe_before_change(ctl, release->names.items[i]);
+    release->statement = statement_new(&(struct strlist){.items = (char *[]){(char *)"."}, .count = 1});
     r = send_release(release, &err);
     for (unsigned i = 1; i < ATTEMPTS_MAX && r < 0 && streq(ctl_api_reason(ctl->api), API_REASON_NOT_PULLED);
          i++)

@@ -284,6 +284,11 @@ def test_messages_name_the_release(lab: Lab) -> None:
     assert "worker.service is stored but not started" in shop.ci("release", "shop/", "--tag=v2")
     shop.ctl("start", "worker")
     said = shop.ci("rollback", "shop/")
+    assert "tag v2" in said and "migrate.service" in said and shop.runs() == {"v1"}, said
+    shop.ctl("stop", "worker")
+    shop.ci("release", "shop/", "--tag=v2")
+    shop.ctl("start", "worker")
+    said = shop.ci("rollback", "*")
     assert re.findall(r"(\w+).service keeps the release v2", said) == ["migrate", "worker"], said
     assert (shop.runs("web.service"), shop.runs("worker.service")) == ({"v1"}, {"v2"})
     shop.registry.push("shop:alien", Image("alien", PROGRAMS, architecture="s390x"))

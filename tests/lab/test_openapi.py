@@ -40,6 +40,7 @@ fleetctl status && fleetctl status db 'web@*' && fleetctl show db && fleetctl ex
 fleetctl journal db && fleetctl journal db agent && fleetctl kill --signal=CONT db
 echo changed >shop/small; fleetctl diff shop || test $? = 1; fleetctl apply shop
 echo other | fleetctl set-credential password
+fleetctl list-releases && fleetctl rollback --dry-run shop/ && fleetctl rollback --dry-run db
 fleetctl list-credentials && fleetctl list-rollouts && fleetctl history db && fleetctl cat --revision=1 db && fleetctl rollback db
 fleetctl run --wait --keep --unit=job echo text && echo text | fleetctl run --pipe cat >echoed && grep -x text echoed
 fleetctl list-runs && fleetctl list-timers && fleetctl events && fleetctl is-system-running --wait
