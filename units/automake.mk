@@ -46,6 +46,9 @@ units_libunits_a_SOURCES = \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/privacy.c units/privacy.h \
 	units/quadlet/check.c units/quadlet/check.h \
+	units/quadlet/compose_lines.h \
+	units/quadlet/data_change.c units/quadlet/data_change.h \
+	units/quadlet/databases.c units/quadlet/databases.h \
 	units/quadlet/flags.c units/quadlet/flags.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \

@@ -15,6 +15,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checks/found_data.c \
 	fleetd/scheduler/checks/loose_data.c \
 	fleetd/scheduler/checks/homes.c \
+	fleetd/scheduler/checks/rollbacks.c \
 	fleetd/scheduler/checks/instances.c \
 	fleetd/scheduler/checks/mirrors.c \
 	fleetd/scheduler/checks/needs.c \

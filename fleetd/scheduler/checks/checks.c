@@ -23,6 +23,9 @@ static const struct check checks[] = {
     {"moved-data",       check_moved_data,       NULL,                  {SKIP,   SKIP,   REFUSE, SKIP,   SKIP}},
     {"absent-data",      check_absent_data,      NULL,                  {SKIP,   SKIP,   WARN,   REFUSE, SKIP}},
     {"stays-sticky",     check_stays_sticky,     NULL,                  {SKIP,   SKIP,   WARN,   SKIP,   SKIP}},
+    /* For a new Compose file, fleetctl has these two. An automatic rollback must end a broken revision. */
+    {"other-data",       check_other_data,       NULL,                  {SKIP,   SKIP,   FORCE,  SKIP,   SKIP}},
+    {"lost-additions",   check_lost_additions,   NULL,                  {SKIP,   SKIP,   WARN,   SKIP,   SKIP}},
     {"sticky-order",     check_sticky_order,     NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     /* A rollback that is refused would leave a broken revision running, and mirror-behind tells the rest. */
     {"mirror",           check_mirror,           NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},

@@ -150,6 +150,8 @@ static const struct fault faults[] = {
     {"moved-data", "--R--", X, STATE("x"), STATE("x old"), .said = "which has not moved to beta", .prepare = has_moved},
     {"absent-data", "--WR-", X, STATE("x"), STATE("x old"), .said = "/var/lib/old", .prepare = has_moved_back},
     {"stays-sticky", "--W--", X, STATE("x"), RUNS, .said = "is not sticky"},
+    {"other-data", "--R--", X, STATE("x"), STATE("old"), .said = "would give it other data"},
+    {"lost-additions", "--W--", X, STATE("x") MIRRORED, STATE("x"), .said = "its data loses its mirror"},
     {"sticky-order", "RRRR-", X, STATE("x"), STATE("x") FLEET "UpdateOrder=start-first\n", .said = "stop-first"},
     {"mirror", "RRW--", X, STATE("x"), STATE("x") MIRRORED "FailoverMaxLossSec=1min\n", .said = "needs three voters"},
     {"global-template", "RRRR-", XS, REPLICAS, RUNS FLEET "Global=yes\n", .said = "cannot become global"},
@@ -198,7 +200,7 @@ static const struct fault faults[] = {
      .other = STATE("rows")},
     {"found-data", "W----", X, STATE("x"), STATE("x rows"), .said = "/var/lib/rows already has data on beta", .prepare = has_host_that_tells},
     {"second-writers", "W-W--", X, RUNS, STATE("rows"), .said = "also writes to /var/lib/rows"},
-    {"renamed-data", "W-W--", X, STATE("x"), STATE("old"), .said = "uses /var/lib/old instead of /var/lib/x"},
+    {"renamed-data", "W-W--", X, STATE("x"), STATE("old"), .said = "uses /var/lib/old instead of /var/lib/x, and fleet copies"},
     {"container-names", "W-W--", X, CONTAINER("x", "two"), CONTAINER("x", "one"), .said = "the same ContainerName= as other.service",
      .other = CONTAINER("other", "one")},
     {"credentials", "R-RR-", X, RUNS, RUNS "LoadCredential=key\n", .said = "credential key", .prepare = has_removed_key},
@@ -290,7 +292,8 @@ static bool check_by_request(struct world *world, const struct fault *fault, enu
                            is_at_once(fault)));
     else if (way == WAY_ROLLBACK)
         ask_json(world, "POST", V1 "/rollouts",
-                 json_pack("{s:s, s:b, s:O}", "action", "rollback", "warnings", 1, "units", units));
+                 json_pack("{s:s, s:b, s:O, s:b}", "action", "rollback", "warnings", 1, "units", units,
+                           "force", streq(fault->check, "renamed-data")));
     else
         ask_json(world, "PUT", path,
                  json_pack("{s:s, s:o}", "desiredState",
