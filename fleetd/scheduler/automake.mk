@@ -157,6 +157,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/urls/verdict.c fleetd/scheduler/urls/verdict.h \
 	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
 	fleetd/scheduler/rollouts/retry.c fleetd/scheduler/rollouts/retry.h \
+	fleetd/scheduler/rollouts/release_rest.c fleetd/scheduler/rollouts/release_rest.h \
 	fleetd/scheduler/rollouts/rollback_group.c fleetd/scheduler/rollouts/rollback_group.h \
 	fleetd/scheduler/rollouts/rollback_search.c \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \

@@ -642,7 +642,7 @@ static bool warn_if_back(struct api_request *request, const struct wish *wish, c
     if (wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK && api_sees(request, name) &&
         rollout_group_is_back(registry, name, wish->back_to, names)) {
         add_warning(request, wish,
-                    "unit %s was already rolled back with a co-located unit; to go further back, use "
+                    "unit %s was already rolled back with another unit; to go further back, use "
                     "--to with an earlier revision",
                     name);
         return true;
@@ -651,7 +651,7 @@ static bool warn_if_back(struct api_request *request, const struct wish *wish, c
     if (wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME && wish->warns &&
         rollout_group_is_back(registry, name, 0, &(struct strlist){0})) {
         add_warning(request, wish,
-                    "unit %s: revision %u is not resumed, because it was rolled back with a co-located "
+                    "unit %s: revision %u is not resumed, because it was rolled back with another "
                     "unit; to run that revision, apply or release it again",
                     name, registry_newest_revision(unit)->number - 1);
         return !api_rollout_is_open(unit);

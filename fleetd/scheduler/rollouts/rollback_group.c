@@ -3,6 +3,8 @@
 
 #include "fleetd/scheduler/rollouts/rollback_group.h"
 
+#include "base/cleanup.h"
+
 void rollback_group_done(struct rollback_group *group)
 {
     strlist_done(&group->names);
@@ -15,6 +17,18 @@ void rollback_group_leave(struct rollback_group *group, size_t index, const char
     strlist_add(&group->left, group->names.items[index]);
     strlist_add(&group->causes, cause);
     strlist_remove(&group->names, group->left.items[group->left.count - 1]);
+}
+
+void rollback_group_forget(struct rollback_group *group, const char *name)
+{
+    _cleanup_(strlist_done) struct strlist left = group->left, causes = group->causes;
+
+    group->left = group->causes = (struct strlist){0};
+    for (size_t i = 0; i < left.count; i++)
+        if (!streq(left.items[i], name)) {
+            strlist_add(&group->left, left.items[i]);
+            strlist_add(&group->causes, causes.items[i]);
+        }
 }
 
 int rollback_group_check(struct rollback_group *group,

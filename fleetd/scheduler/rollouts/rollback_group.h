@@ -30,6 +30,9 @@ void scheduler_rollback_group(const struct scheduler *scheduler, bool whole_pods
 /* Moves the waiting unit at this index of 'names' to 'left'. */
 void rollback_group_leave(struct rollback_group *group, size_t index, const char *cause);
 
+/* Removes the unit from 'left', if it is there. */
+void rollback_group_forget(struct rollback_group *group, const char *name);
+
 /* Checks the rollback of all 'names'. If 'check' refuses it, leaves the waiting units, and checks the
  * required ones alone. Returns the result of the last check. */
 int rollback_group_check(struct rollback_group *group,

@@ -24,6 +24,7 @@
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/rollouts/port_pause.h"
 #include "fleetd/scheduler/rollouts/prepare_gate.h"
+#include "fleetd/scheduler/rollouts/release_rest.h"
 #include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
@@ -377,9 +378,58 @@ static void take_along(const struct review *r, const char *name, bool has_waited
     }
 }
 
-static void add_lost_guards(struct strbuf *text, const struct registry_unit *unit)
+/* Whether the checks allow the rollback of the group together with the rest of its release. */
+static bool may_return(const struct review *r, const struct rollback_group *group,
+                       const struct release_rest *rest, size_t count, const struct steps *steps)
 {
-    const struct registry_revision *to = registry_revision_before(unit);
+    _cleanup_(changes_done) struct unit_changes changes = {0};
+
+    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
+                 steps->body.n_changes + group->names.count + count);
+    changes_add_rollbacks(&changes, &steps->body);
+    for (size_t i = 0; i < group->names.count; i++)
+        changes_add_rollback(&changes, group->names.items[i], 0);
+    for (size_t i = 0; i < count; i++)
+        changes_add_rollback(&changes, rest->returning[i].name, rest->returning[i].to);
+    return changes_check(&changes, &(struct err){0}) == 0;
+}
+
+/* A service that cannot go back holds up neither the group nor the other services. */
+static void find_rest(const struct review *r, struct rollback_group *group, const struct steps *steps,
+                      struct release_rest *ret)
+{
+    release_rest_find(r->scheduler->registry, r->unit, &group->names, ret);
+    if (ret->count > 0 && !may_return(r, group, ret, ret->count, steps))
+        for (size_t i = 0; i < ret->count;) {
+            if (may_return(r, group, ret, i + 1, steps))
+                i++;
+            else
+                release_rest_keep(ret, i);
+        }
+    for (size_t i = 0; i < ret->count; i++)
+        rollback_group_forget(group, ret->returning[i].name);
+    for (size_t i = 0; i < group->left.count; i++)
+        strlist_remove(&ret->staying, group->left.items[i]); /* They are named with their causes. */
+}
+
+/* Like a unit that has waited, it records with which unit it has gone back. */
+static void return_with_image(const struct review *r, const struct undo_unit *choice, const char *failure,
+                              struct steps *steps)
+{
+    const struct registry_unit *unit = registry_unit(r->scheduler->registry, choice->name);
+    _cleanup_(freep) char *reason =
+        xasprintf("together with %s, which has the same image: %s", r->unit->name, failure);
+    Fleet__RolloutChange *step = add_step_of(unit, registry_newest_revision(unit), steps,
+                                             FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason);
+
+    step->back_to = choice->to;
+    PROPOSAL_APPEND(step, failed) = xstrdup(r->unit->name);
+    steps->bytes += strlen(r->unit->name) + 3;
+}
+
+static void add_lost_guards(struct strbuf *text, const struct registry_unit *unit, unsigned number)
+{
+    const struct registry_revision *to = registry_rollback_target(unit, number);
     _cleanup_(freep) char *lost =
         to == NULL ? NULL
                    : publish_name_lost_guards(&registry_wanted_requirements(unit)->publish,
@@ -389,25 +439,30 @@ static void add_lost_guards(struct strbuf *text, const struct registry_unit *uni
         strbuf_addf(text, "; the rollback of %s %s", unit->name, lost);
 }
 
-/* Appends the protections that end, and the waiting units that do not go back. The caller owns the text. */
+/* Appends the protections that end, the waiting units that do not go back, and the rest of the release. The
+ * caller owns the text. */
 static char *with_left(const struct registry *registry, const struct rollback_group *group,
-                       const char *reason)
+                       const struct release_rest *rest, const char *reason)
 {
     struct strbuf text = {0};
 
     strbuf_add(&text, reason);
     for (size_t i = 0; i < group->names.count; i++)
-        add_lost_guards(&text, registry_unit(registry, group->names.items[i]));
+        add_lost_guards(&text, registry_unit(registry, group->names.items[i]), 0);
+    for (size_t i = 0; i < rest->count; i++)
+        add_lost_guards(&text, registry_unit(registry, rest->returning[i].name), rest->returning[i].to);
     for (size_t i = 0; i < group->left.count && i < MISSED_MAX; i++)
         strbuf_addf(&text, "; " ROLLBACK_GROUP_REFUSED, group->left.items[i], group->causes.items[i]);
     for (size_t i = MISSED_MAX; i < group->left.count; i++)
         strbuf_addf(&text, "%s%s", i == MISSED_MAX ? "; also not rolling back " : ", ", group->left.items[i]);
+    release_rest_describe(rest, &text);
     return strbuf_take(&text);
 }
 
 static void go_back(const struct review *r, const char *failure, struct steps *steps)
 {
     _cleanup_(rollback_group_done) struct rollback_group group = {0};
+    _cleanup_(release_rest_done) struct release_rest rest = {0};
     _cleanup_(freep) char *obstacle = NULL, *reason = NULL;
 
     strlist_add(&group.names, r->unit->name);
@@ -418,10 +473,13 @@ static void go_back(const struct review *r, const char *failure, struct steps *s
         pause_rollout(r, steps, reason);
         return;
     }
-    reason = with_left(r->scheduler->registry, &group, failure);
+    find_rest(r, &group, steps, &rest);
+    reason = with_left(r->scheduler->registry, &group, &rest, failure);
     add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason));
     for (size_t i = 1; i < group.names.count; i++)
         take_along(r, group.names.items[i], i >= group.required, failure, steps);
+    for (size_t i = 0; i < rest.count; i++)
+        return_with_image(r, &rest.returning[i], failure, steps);
     add_news(r, LOG_WARNING, reason, "failed; rolling back to revision %u",
              registry_revision_before(r->unit)->number);
 }
