@@ -35,31 +35,47 @@ size_t undo_count(const struct undo *undo, enum undo_fate fate)
 
 /* ---- one unit ---- */
 
+/* Whether the revision's unit file has come again, has failed, and was not healthy in any of these times. */
+static bool has_failed_since(const struct registry_unit *unit, const struct registry_revision *revision)
+{
+    bool has_failed = false;
+
+    for (const struct registry_revision *later = registry_newest_revision(unit); later > revision; later--) {
+        if (later->content != revision->content)
+            continue;
+        if (later->healthy)
+            return false;
+        has_failed = has_failed || revision_has_failed(later);
+    }
+    return has_failed;
+}
+
 /* A unit file and its restarts are judged together. Returns the revision that brings the file back; NULL: the
  * file has failed, and was never healthy. */
 static const struct registry_revision *find_usable(const struct registry_unit *unit,
                                                    const struct registry_revision *first)
 {
-    const struct registry_revision *last = revision_last_alike(unit, first), *healthy = NULL;
-    bool has_failed = false;
+    const struct registry_revision *last = revision_last_alike(unit, first);
+    bool has_failed = has_failed_since(unit, last);
 
     for (const struct registry_revision *revision = first; revision <= last; revision++) {
-        if (revision->healthy && healthy == NULL)
-            healthy = revision;
+        if (revision->healthy)
+            return revision;
         has_failed = has_failed || revision_has_failed(revision);
     }
-    if (healthy != NULL)
-        return healthy;
     return has_failed ? NULL : first;
 }
 
-/* The first usable revision from 'previous' backwards; NULL: there is none. */
+/* 'previous' if it is usable, or else the last healthy revision before it; NULL: there is none. */
 static const struct registry_revision *find_way_back(const struct registry_unit *unit,
                                                      const struct registry_revision *previous)
 {
-    while (find_usable(unit, previous) == NULL && previous > unit->revisions)
-        previous = revision_first_alike(unit, previous - 1);
-    return find_usable(unit, previous);
+    const struct registry_revision *usable = find_usable(unit, previous);
+
+    for (size_t i = (size_t)(previous - unit->revisions); usable == NULL && i-- > 0;)
+        if (unit->revisions[i].healthy)
+            usable = &unit->revisions[i];
+    return usable;
 }
 
 /* A service that a timer or a socket starts is only loaded, so another unit file does not run it. */

@@ -24,6 +24,7 @@ API_TESTS = \
 	tests/unit/api/test-reboot-requests \
 	tests/unit/api/test-releases \
 	tests/unit/api/test-retry \
+	tests/unit/api/test-rollbacks \
 	tests/unit/api/test-runs \
 	tests/unit/api/test-services \
 	tests/unit/api/test-small-files \

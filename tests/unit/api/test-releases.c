@@ -372,6 +372,45 @@ static void a_releaser_rolls_back_only_among_releases(void **state)
     assert_int_equal(step(world, "rollback", 2), 204);
 }
 
+static unsigned undo(struct world *world, const char *members)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    _cleanup_(freep) char *body = NULL;
+
+    registry_set_key(registry_unit(world->registry, WEB)->set, id);
+    body = xasprintf("{%s\"application\":\"%s\"}", members, id);
+    return send_as(world, &ci, "POST", "rollbacks", body);
+}
+
+static void a_releaser_undoes_only_its_own_releases(void **state)
+{
+    struct world *world = *state;
+
+    release(world, "v2", DIGEST("a"));
+    /* An operator changes only the digest. To state that user's name gives no right. */
+    apply(world, "/shop", WEB, WEB_FILE("shop:1") "[X-Fleet-Quadlet]\nRelease=v2\nDigest=" DIGEST("b") "\n",
+          NULL);
+    assert_int_equal(undo(world, "\"source\":{\"login\":\"uid 0 on alpha\"},"), 403);
+    assert_has(world, "release 3 is another user's");
+    assert_int_equal(step(world, "rollback", 2), 403);
+    assert_has(world, "revision 3 is another user's");
+    release(world, "v4", DIGEST("c"));
+    send_as(world, &ci, "GET", "releases?newest=yes", NULL);
+    assert_has(world, "\"kind\":\"release\"");
+    assert_has(world, "\"tag\":\"v4\"");
+    assert_int_equal(undo(world, "\"release\":2,"), 403);
+    assert_int_equal(undo(world, ""), 200);
+    assert_release(world, WEB, "v2", DIGEST("b"));
+    assert_release(world, MIGRATE, "v4", DIGEST("c"));
+    assert_int_equal(undo(world, ""), 403);
+
+    apply(world, "/shop", HIDDEN "-db.service", OTHER_FILE(HIDDEN "-db") "[Container]\nUser=1\n", NULL);
+    send_as(world, &ci, "GET", "releases", NULL);
+    assert_has(world, "\"number\":5");
+    assert_lacks(world, "\"number\":6");
+    assert_lacks(world, HIDDEN);
+}
+
 static void a_releaser_rolls_no_release_past_its_canary(void **state)
 {
     struct world *world = *state;
@@ -725,6 +764,7 @@ int main(void)
         SHOP(released_by_needs_a_tag),
         SHOP(a_releaser_chooses_only_the_tag),
         SHOP(a_releaser_rolls_back_only_among_releases),
+        SHOP(a_releaser_undoes_only_its_own_releases),
         SHOP(a_releaser_rolls_no_release_past_its_canary),
         SHOP(a_releaser_rolls_out_no_paused_file),
         SHOP(a_waiting_unit_goes_back_once),

@@ -42,6 +42,8 @@
 #include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/notices.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "raftstore/registry/releases/undo.h"
+#include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/sites.h"
 #include "raftstore/registry/state.h"
@@ -1264,6 +1266,73 @@ static void test_a_store_with_an_application_that_was_released_three_times(void 
     check_store_14(check_releases);
 }
 
+/* "NUMBER VERDICT UNIT=REVISION...", and the user and tag of a released image. The caller owns the text. */
+static char *describe_releases(const struct registry *registry, const struct release_list *list)
+{
+    struct strbuf text = {0};
+
+    for (const struct registry_release *at = list->items; at < list->items + list->count; at++) {
+        strbuf_addf(&text, "%u %s", at->number,
+                    release_verdict_to_string(release_judge(registry, at).verdict));
+        NAME_MAP_FOREACH (struct release_unit, entry, &at->units)
+            strbuf_addf(&text, " %.*s=%u", (int)strcspn(name_map_name(entry), "."), name_map_name(entry),
+                        entry->revision);
+        if (at->kind == RELEASE_IMAGE)
+            strbuf_addf(&text, ", %s by %s", at->tag, at->user);
+        strbuf_add(&text, "\n");
+    }
+    return strbuf_take(&text);
+}
+
+static const struct release_list *releases_of(const struct registry *registry, const char *unit)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(registry_unit(registry, unit)->set, id);
+    return registry_releases(registry, id);
+}
+
+static void check_formed_releases(const struct registry *stored)
+{
+    struct registry *registry = (struct registry *)stored;
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(undo_done) struct undo newest = {0}, earlier = {0};
+    _cleanup_(freep) uint8_t *bytes = NULL;
+    _cleanup_(freep) char *text = NULL;
+    const struct release_list *list;
+    size_t size;
+
+    body.level = FEATURE_LEVEL_RELEASE_RECORD;
+    command.format = COMMAND_FORMAT;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    assert_int_equal(command_encode(&command, &bytes, &size), 0);
+    assert_int_equal(registry_apply(registry, bytes, size)->status, 0);
+    list = releases_of(registry, "web.service");
+    text = describe_releases(registry, list);
+    assert_string_equal(text, "1 done cache=1 mail=1 web=1 worker=1\n"
+                              "2 done cache=2\n"
+                              "3 done web=2 worker=2, v2 by client ci\n"
+                              "4 done mail=2 web=3\n"
+                              "5 rolled-back cache=3\n");
+
+    assert_int_equal(undo_choose(registry, list, 0, &newest, NULL), 0);
+    assert_int_equal(newest.count, 1);
+    assert_int_equal(newest.units[0].fate, UNDO_ROLLED_BACK);
+    assert_int_equal(undo_choose(registry, list, 3, &earlier, NULL), 0);
+    assert_int_equal(undo_count(&earlier, UNDO_GOES_BACK), 2);
+    assert_string_equal(earlier.units[0].name, "mail.service");
+    assert_int_equal(earlier.units[0].to, 1);
+    assert_string_equal(earlier.units[1].name, "web.service");
+    assert_int_equal(earlier.units[1].to, 2);
+}
+
+static void test_an_upgrade_forms_releases_of_earlier_revisions(void **state)
+{
+    check_store_14(check_formed_releases);
+}
+
 static void check_compose(const struct registry *registry)
 {
     const struct registry_unit *app = registry_unit(registry, "notes-app.service");
@@ -1335,6 +1404,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_a_mirror_notices_and_a_release),
         cmocka_unit_test(test_a_store_with_an_outage_and_a_failover),
         cmocka_unit_test(test_a_store_with_an_application_that_was_released_three_times),
+        cmocka_unit_test(test_an_upgrade_forms_releases_of_earlier_revisions),
         cmocka_unit_test(test_a_store_with_a_built_compose_application),
         cmocka_unit_test(test_a_store_with_a_releaser),
     };

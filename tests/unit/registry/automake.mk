@@ -8,4 +8,5 @@ UNIT_TESTS += \
 	tests/unit/registry/test-runs \
 	tests/unit/registry/test-security \
 	tests/unit/registry/test-settings \
-	tests/unit/registry/test-snapshot
+	tests/unit/registry/test-snapshot \
+	tests/unit/registry/test-undo
