@@ -112,6 +112,7 @@ SIMULATOR = \
 	tests/sim/swarm/law-leader.c \
 	tests/sim/swarm/law-mirrors.c tests/sim/swarm/mirrors.c tests/sim/swarm/mirrors.h \
 	tests/sim/swarm/law-moves.c \
+	tests/sim/swarm/law-releases.c tests/sim/swarm/releases.c tests/sim/swarm/releases.h \
 	tests/sim/swarm/law-pairs.c tests/sim/swarm/pairs.c tests/sim/swarm/pairs.h \
 	tests/sim/swarm/law-plan.c \
 	tests/sim/swarm/law-prepare.c \

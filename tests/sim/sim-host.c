@@ -438,6 +438,13 @@ static void begin(void *data)
 void sim_http(struct sim_host *host, const char *method, const char *path, const char *body,
               void (*answered)(struct sim_request *, unsigned status, void *data), void *data)
 {
+    sim_http_with_key(host, method, path, body, NULL, answered, data);
+}
+
+void sim_http_with_key(struct sim_host *host, const char *method, const char *path, const char *body,
+                       const char *key, void (*answered)(struct sim_request *, unsigned status, void *data),
+                       void *data)
+{
     static const struct access_caller root = {.kind = ACCESS_LOCAL, .role = PKI_ROLE_ADMIN};
     struct sim_request *request = NEW0(struct sim_request);
     char *query, *value;
@@ -454,6 +461,7 @@ void sim_http(struct sim_host *host, const char *method, const char *path, const
                                              .body = request->body,
                                              .body_size = strlen(request->body),
                                              .user_agent = "",
+                                             .idempotency_key = key,
                                              .peer = "uid 0",
                                              .caller = &root};
     query = strchr(request->path, '?'); /* There is at most one parameter, and it needs no decoding. */

@@ -515,6 +515,8 @@ void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)
     if (command->body_case == FLEET__COMMAND__BODY_SCHEDULE && applied)
         for (size_t i = 0; i < command->schedule->n_placements; i++)
             sim_check_new_place(command->schedule->placements[i], command->schedule);
+    if (sim.observer != NULL && sim.observer->applied != NULL)
+        sim.observer->applied(command);
     fleet__command__free_unpacked(command, NULL);
     if (sim.observer != NULL && sim.observer->committed != NULL)
         sim.observer->committed();

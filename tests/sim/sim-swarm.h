@@ -29,6 +29,21 @@ extern struct sim_pair_counts {
     unsigned meetings[3];
 } sim_pair_counts;
 
+/* The seeds with the releases of one application (law 46). */
+size_t sim_releases_plan(uint64_t seed);
+char *sim_releases_describe(size_t deed);
+bool sim_releases_run(uint64_t seed, const uint8_t *mask);
+void sim_releases_done(void);
+
+/* Which cases those runs have reached. */
+extern struct sim_release_counts {
+    unsigned rollbacks; /* Those of the application that were committed. The next seven are among them. */
+    unsigned to_number, further_back, past_failure, during_rollout, new_leader, retried, unanswered;
+    unsigned overtaken, already_back; /* Rollbacks that have changed nothing, for these causes. */
+    unsigned joined;                  /* Second requests of one release. */
+    unsigned automatic, together;     /* The leader's rollbacks, and those of them with several units. */
+} sim_release_counts;
+
 /* What fleet has and the swarm cannot draw, with the place to add it; NULL: nothing. The caller owns the
  * text. */
 char *sim_swarm_missing_option(void);

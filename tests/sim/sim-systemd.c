@@ -303,7 +303,7 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
     memcpy(unit->running_hash, unit->starting_hash, sizeof unit->running_hash);
     sim_note(systemd->host, "    %s runs", unit->name);
     sim_law_started(systemd->host, unit);
-    if (sim.observer != NULL)
+    if (sim.observer != NULL && sim.observer->began != NULL)
         sim.observer->began(systemd->host, unit);
     if (sim_text_fails_on(systemd->host, text)) {
         fail_process(systemd, unit);

@@ -336,8 +336,9 @@ struct sim_observer {
     void (*changed)(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);
     void (*began)(const struct sim_host *host, const struct sim_unit *unit);     /* It has a process now. */
     void (*succeeded)(const struct sim_host *host, const struct sim_unit *unit); /* A oneshot ends well. */
-    void (*committed)(void);                /* sim_truth() has a new version. */
-    void (*reboots)(struct sim_host *host); /* fleetd asks logind for a reboot. */
+    void (*committed)(void);                        /* sim_truth() has a new version. */
+    void (*applied)(const Fleet__Command *command); /* The same, with the command, which may be refused. */
+    void (*reboots)(struct sim_host *host);         /* fleetd asks logind for a reboot. */
 };
 
 void sim_systemd_boot(struct sim_host *host);
@@ -431,6 +432,10 @@ struct sim_request {
  */
 void sim_http(struct sim_host *host, const char *method, const char *path, const char *body,
               void (*answered)(struct sim_request *, unsigned status, void *data), void *data);
+/* The same with the header Idempotency-Key. 'key' is borrowed until the response. */
+void sim_http_with_key(struct sim_host *host, const char *method, const char *path, const char *body,
+                       const char *key, void (*answered)(struct sim_request *, unsigned status, void *data),
+                       void *data);
 size_t sim_http_open(const struct sim_host *host); /* The number of requests without an answer. */
 void sim_log(int priority, const char *message, const char *const *fields);
 

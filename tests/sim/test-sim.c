@@ -12,6 +12,7 @@
  *      -p        the same, and each round ends with the loss of a machine that was planned
  *      -m        swarm testing with mirrors: adds 2000000 to each seed
  *      -a        two applications with the usual names instead (swarm/pairs.c)
+ *      -r        releases and rollbacks of one application instead (swarm/releases.c)
  *      -l        runs with a lying machine instead (sim-liar-run.c)
  *      -h HOURS  spreads the same faults over that many hours
  *      -k        goes on after a seed that fails
@@ -48,6 +49,7 @@
 #define MIRROR_SEEDS   40u
 #define PAIR_SEEDS     60u
 #define SITE_SEEDS     60u
+#define RELEASE_SEEDS  100u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
@@ -104,6 +106,7 @@ static const struct mode menu_mode = {"", sim_menu_plan, sim_menu_describe, sim_
                          plan_mode = {"-p ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run_with_plans},
                          pair_mode = {"-a ", sim_pairs_plan, sim_pairs_describe, sim_pairs_run},
                          site_mode = {"-u ", sim_sites_plan, sim_sites_describe, sim_sites_run},
+                         release_mode = {"-r ", sim_releases_plan, sim_releases_describe, sim_releases_run},
                          liar_mode = {"-l ", NULL, NULL, run_liar};
 static const struct mode *mode = &menu_mode;
 
@@ -408,6 +411,19 @@ static void test_releases_are_judged_by_their_url(void **state)
     assert_true(sim_url_counts.rollbacks > 0 && sim_url_counts.pauses > 0 && sim_url_counts.repairs > 0);
 }
 
+static void test_releases(void **state)
+{
+    const struct sim_release_counts *n = &sim_release_counts;
+
+    run_seeds(&release_mode, 1, effort_part(RELEASE_SEEDS));
+    assert_true(n->rollbacks > 0);
+    if (effort_part(RELEASE_SEEDS) < RELEASE_SEEDS)
+        return;
+    assert_true(n->to_number > 0 && n->further_back > 0 && n->past_failure > 0 && n->during_rollout > 0);
+    assert_true(n->new_leader > 0 && n->retried > 0 && n->unanswered > 0);
+    assert_true(n->overtaken > 0 && n->already_back > 0 && n->joined > 0 && n->together > 0);
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -439,6 +455,7 @@ static int run_as_test(void)
         cmocka_unit_test(test_plans_come_true),
         cmocka_unit_test(test_two_applications),
         cmocka_unit_test(test_releases_are_judged_by_their_url),
+        cmocka_unit_test(test_releases),
     };
     const int r = cmocka_run_group_tests(tests, NULL, NULL);
 
@@ -450,6 +467,17 @@ struct arguments {
     uint64_t first, last;
     bool verbose, sums, goes_on;
 };
+
+static void print_release_counts(const struct sim_release_counts *n)
+{
+    printf("%u rollbacks of the application: %u to a number, %u further back, %u past a failed revision, "
+           "%u during a rollout, %u under a new leader, %u retried, %u without a response\n",
+           n->rollbacks, n->to_number, n->further_back, n->past_failure, n->during_rollout, n->new_leader,
+           n->retried, n->unanswered);
+    printf("%u were overtaken by a release, and %u found it undone; %u releases had two requests; "
+           "%u automatic rollbacks, %u of several units\n",
+           n->overtaken, n->already_back, n->joined, n->automatic, n->together);
+}
 
 static int run_range(const struct arguments *arguments)
 {
@@ -484,6 +512,8 @@ static int run_range(const struct arguments *arguments)
                "outdated\n",
                sim_plan_counts.losses, sim_plan_counts.moves, sim_plan_counts.unplaced,
                sim_plan_counts.outdated);
+    if (mode == &release_mode)
+        print_release_counts(&sim_release_counts);
     if (sim_mirror_counts.rounds > 0)
         printf("mirrors had %u rounds, %u automatic failovers, %u by a user, %u moves to them, "
                "%u switchovers, %u returns and %u replacements\n",
@@ -500,7 +530,7 @@ int main(int argc, char **argv)
     int option, r;
 
     scheduler_check_plans(true);
-    while ((option = getopt(argc, argv, "wmpaulh:kvs")) != -1)
+    while ((option = getopt(argc, argv, "wmpaurlh:kvs")) != -1)
         switch (option) {
         case 'w': mode = &swarm_mode; break;
         case 'm':
@@ -510,6 +540,7 @@ int main(int argc, char **argv)
         case 'p': mode = &plan_mode; break;
         case 'a': mode = &pair_mode; break;
         case 'u': mode = &site_mode; break;
+        case 'r': mode = &release_mode; break;
         case 'l': mode = &liar_mode; break;
         case 'h': sim_menu_stretch(strtoull(optarg, NULL, 10) * HOUR_MS); break;
         case 'k': arguments.goes_on = true; break;
@@ -528,5 +559,6 @@ int main(int argc, char **argv)
     r = optind < argc ? run_range(&arguments) : run_as_test();
     sim_menu_done();
     sim_swarm_done();
+    sim_releases_done();
     return r;
 }

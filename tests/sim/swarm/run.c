@@ -768,8 +768,11 @@ static void on_committed(void)
 
 static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
 {
-    static const struct sim_observer observer = {on_changed, on_began, on_succeeded, on_committed,
-                                                 swarm_reboots_ordered};
+    static const struct sim_observer observer = {.changed = on_changed,
+                                                 .began = on_began,
+                                                 .succeeded = on_succeeded,
+                                                 .committed = on_committed,
+                                                 .reboots = swarm_reboots_ordered};
     static const char *const roles[] = {"db", "web", "web", NULL, "db"};
     jmp_buf fails;
 
