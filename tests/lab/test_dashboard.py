@@ -174,6 +174,21 @@ def test_search_and_filters_by_keyboard(cluster: Cluster) -> None:
 
 
 @lab_test(tier="long", deadline_s=300)
+def test_a_revision_shows_who_has_released_what(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    for login, commit in (("ann", "1a2b3c4d" * 5), (MARKUP, MARKUP)):
+        host.write("/root/released/released.service", showcase.service(commit, showcase.SLEEP))
+        host.run(["env", f"USER={login}", f"GITHUB_SHA={commit}", "fleetctl", "apply", "--no-block", "/root/released"])
+    with visit(cluster, "#/units/released.service?tab=revisions") as tab:
+        for text in ("Release 1, commit 1a2b3c4", "ann", f"Release 2, commit {MARKUP}"):
+            tab.wait_text(text, "tbody tr")
+        assert tab.evaluate("[document.querySelectorAll('main img, main b').length, window.ran]") == [0, None]
+        for image, shown in (("shop:v1", "shop:v4"), ("a.test:5000/shop", "a.test:5000/shop:v4")):
+            container = json.dumps({"image": image, "release": "v4"})
+            assert tab.evaluate(f"import('./core/format.js').then((format) => format.imageName({container}))") == shown
+
+
+@lab_test(tier="long", deadline_s=300)
 def test_markup_stays_text(cluster: Cluster) -> None:
     words = rf"echo '{MARKUP}'; printf '\\033[31mred\\033[0m \\377\\n'; printf '%%0900d\\n' 0; exec sleep infinity"
     start(cluster, ODD_NAME, showcase.service(MARKUP, f'/bin/sh -c "{words}"', "Labels=kind=<i>"))
