@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import json
 from collections.abc import Mapping
+from pathlib import Path
 
 from bench import Bench
 from fake_fleetd import Json, text_of
@@ -113,3 +115,27 @@ def test_compose_edit_fails_if_the_cluster_cannot_be_surveyed(b: Bench) -> None:
         b.fake.on("GET", path, status=500, message="the disk is broken")
         b.expect(["apply", "--no-block", "--force", "shop/compose.yaml"], 1, None, ["the disk is broken"])
         assert changes(b) == [], path
+
+
+def test_compose_application_of_3_2_is_unchanged(b: Bench) -> None:
+    """Another checksum, or another line in a unit, would restart every service at the upgrade of fleetctl."""
+    sample = json.loads((Path(__file__).parent.parent / "data/compose-14.json").read_text())
+    responses, files = sample["responses"], sample["files"]
+    files[".git/config"] = '[remote "origin"]\nurl = https://git.test/acme/shop.git\n'
+
+    def changed_by(name: str, old: str, new: str) -> set[str]:
+        given(b, "", files | {name: files[name].replace(old, new)}, responses)
+        for credential in responses["/credentials"]["credentials"]:
+            b.fake.on("PUT", f"/credentials/{credential['name']}", json={})
+        b.fake.on("POST", "/file-store", json={"pending": []})
+        b.fake.on("POST", "/missing-files", json={"missing": []})
+        b.fake.rules.insert(0, b.fake.rules.pop())
+        b.expect(["apply", "--no-block", "--no-build", "shop/compose.yaml"], 0, None, "")
+        [request] = changes(b)
+        assert len(request["units"]) == 3, request
+        return {unit["name"] for unit in request["units"]
+                if text_of(unit["options"]) != responses[f"/history/{unit['name']}"]["unitFile"]}
+
+    assert changed_by("compose.yaml", "", "") == set()
+    assert changed_by("compose.yaml", "/scratch", "/other") == {"shop-worker@.service"}
+    assert changed_by("site.conf", "one", "two") == {"shop-web.service"}
