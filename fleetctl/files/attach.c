@@ -87,8 +87,9 @@ int files_build_unit(struct ctl *ctl, const char *name, const struct strlist *li
     if ((*unit)->orders.count == 0)
         return 0;
     r = builds_fill(ctl, *unit, mode, as, err);
-    if (r == 0)
-        r = files_read_unit(ctl, (*unit)->path, name, links, (*unit)->file->notation, &built, err);
+    if (r < 0)
+        return r;
+    r = files_read_unit(ctl, (*unit)->path, name, links, (*unit)->file->notation, &built, err);
     if (r < 0)
         return r;
     if (built->orders.count > 0)
