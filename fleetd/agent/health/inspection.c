@@ -83,7 +83,8 @@ static void probe_ports(struct inspection *inspection, const char *address)
     for (size_t i = 0; i < inspection->port_count; i++) {
         const unsigned announced = inspection->ports[i].announced, port = inspection->ports[i].on_host;
         const bool udp = inspection->ports[i].udp;
-        const char *why = udp ? reach_udp(port) : reach_tcp(address, port, inspection->is_translated);
+        const char *why =
+            udp ? reach_udp(address, port) : reach_tcp(address, port, inspection->is_translated);
         char dynamic[48] = "";
 
         if (port != announced)

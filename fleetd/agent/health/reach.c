@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/health/reach.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
@@ -18,6 +19,7 @@
 #define HANDSHAKE_MS 100 /* It does not leave the host. The kernel holds its last packet back for 200 ms. */
 
 #define NO_LISTENER "nothing listens on it; make the program listen there, or correct Announce="
+#define ELSEWHERE   "the program does not listen at the machine's address; make it listen on all addresses"
 #define NO_RULES                                                                                           \
     "Podman's firewall rules do not lead it to the container; run \"podman network reload --all\" on the " \
     "host, or, if all its networks have Internal=true, add another one"
@@ -96,22 +98,59 @@ const char *reach_tcp(const char *address, unsigned port, bool is_translated)
         return r == -ECONNREFUSED ? "the container refuses connections; make its program listen on this "
                                     "port, and not only on localhost"
                                   : NO_RULES;
-    return port_listener(port, NULL) == LISTENER_NONE
-               ? NO_LISTENER
-               : "the program does not listen at the machine's address; make it listen on all addresses";
+    return port_listener(port, NULL) == LISTENER_NONE ? NO_LISTENER : ELSEWHERE;
 }
 
-const char *reach_udp(unsigned port)
+/* An IPv4 address becomes a mapped one. */
+static bool parse_address(const char *text, struct in6_addr *ret)
+{
+    *ret = (struct in6_addr){.s6_addr32[2] = htonl(0xffff)};
+    return inet_pton(AF_INET, text, &ret->s6_addr32[3]) == 1 || inet_pton(AF_INET6, text, ret) == 1;
+}
+
+/* The kernel's tables print an address as one or four numbers in the host's byte order. */
+static struct in6_addr address_of_table(const char *digits)
+{
+    struct in6_addr address = {.s6_addr32[2] = htonl(0xffff)};
+    const size_t count = strlen(digits) / 8;
+
+    for (size_t i = 0; i < count; i++) {
+        char word[9] = "";
+
+        memcpy(word, digits + 8 * i, 8);
+        address.s6_addr32[4 - count + i] = (uint32_t)strtoul(word, NULL, 16);
+    }
+    return address;
+}
+
+static bool is_loopback(const struct in6_addr *address)
+{
+    return IN6_IS_ADDR_LOOPBACK(address) || (IN6_IS_ADDR_V4MAPPED(address) && address->s6_addr[12] == 127);
+}
+
+/* Any other address of the host counts, because a program may mean one family, network or multicast group. */
+const char *reach_udp(const char *address, unsigned port)
 {
     static const char *const paths[] = {"/proc/self/net/udp", "/proc/self/net/udp6"};
-    char line[512], local[8];
+    const char *fault = NO_LISTENER;
+    char line[512], bound_digits[33], port_digits[5];
+    struct in6_addr own;
+    const bool is_known = parse_address(address, &own);
 
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
         _cleanup_(fclosep) FILE *table = fopen(paths[i], "re");
 
-        while (table != NULL && fgets(line, sizeof line, table) != NULL)
-            if (sscanf(line, "%*s %*[^:]:%4s", local) == 1 && strtoul(local, NULL, 16) == port)
+        while (table != NULL && fgets(line, sizeof line, table) != NULL) {
+            struct in6_addr bound;
+
+            if (sscanf(line, "%*s %32[0-9A-F]:%4s", bound_digits, port_digits) != 2 ||
+                strtoul(port_digits, NULL, 16) != port)
+                continue;
+            bound = address_of_table(bound_digits);
+            if (!is_known || !is_loopback(&bound) || IN6_ARE_ADDR_EQUAL(&bound, &own))
                 return NULL;
+            fault = ELSEWHERE;
+        }
     }
-    return NO_LISTENER;
+    return fault;
 }

@@ -10,4 +10,5 @@
 /* 'is_translated': Podman's firewall rules must lead the port to a container. No packet is sent unless an
  * interface of this host has 'address'. */
 const char *reach_tcp(const char *address, unsigned port, bool is_translated);
-const char *reach_udp(unsigned port);
+/* Sends nothing, and so sees only the sockets of the host. */
+const char *reach_udp(const char *address, unsigned port);
