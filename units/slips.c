@@ -111,3 +111,47 @@ void slips_find_in_environment(const char *path, const char *text, bool is_for_p
             }
     }
 }
+
+/* Returns the end of the value, as systemd.exec(5) reads it. A comment is another slip. */
+static const char *skip_value(const char *at, bool *ret_is_joined)
+{
+    *ret_is_joined = false;
+    for (at += strspn(at, BLANKS); *at == '"' || *at == '\'';) {
+        const char quote = *at++;
+        size_t blanks;
+
+        for (; *at != quote && *at != '\0'; at++)
+            at += quote == '"' && *at == '\\' && at[1] != '\0';
+        at += *at == quote;
+        blanks = strspn(at, BLANKS);
+        at += blanks;
+        *ret_is_joined |= blanks > 0 && strchr("\n#", *at) == NULL && !str_has_prefix(at, "\\\n");
+    }
+    for (; *at != '\0' && *at != '\n'; at++)
+        at += *at == '\\' && at[1] != '\0';
+    return at;
+}
+
+void slips_find_joined_words(const char *path, const char *text, struct unit_warnings *ret)
+{
+    unsigned line = 1;
+
+    for (const char *at = text, *end; *(at += strspn(at, BLANKS)) != '\0'; at = end) {
+        const size_t name_size = strcspn(at, "=\n");
+        bool is_joined = false;
+
+        if (at[name_size] == '=' && *at != '#' && *at != ';')
+            end = skip_value(at + name_size + 1, &is_joined);
+        else
+            end = strchrnul(at, '\n');
+        if (is_joined)
+            unit_warnings_add(ret, 0,
+                              xasprintf("%s, line %u: %.*s=: systemd drops the blank behind a quote, and so "
+                                        "joins two words",
+                                        path, line, (int)name_size, at),
+                              xstrdup("put one pair of quotes around the whole value"));
+        end += *end == '\n';
+        for (const char *p = at; p < end; p++)
+            line += *p == '\n';
+    }
+}

@@ -12,3 +12,7 @@ void slips_find_in_option(const struct unit_option *option, struct unit_warnings
  * secret. */
 void slips_find_in_environment(const char *path, const char *text, bool is_for_podman,
                                struct unit_warnings *ret);
+
+/* Finds each value of an EnvironmentFile= in which systemd drops a blank, because it follows a closing quote.
+ */
+void slips_find_joined_words(const char *path, const char *text, struct unit_warnings *ret);

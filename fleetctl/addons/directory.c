@@ -73,7 +73,7 @@ int addon_directory_read_marker(const char *directory, char **ret, struct err *e
 static int read_settings(const char *path, const struct addon *addon, struct addon_settings *ret,
                          struct err *err)
 {
-    _cleanup_(unit_warnings_done) struct unit_warnings slips = {0};
+    _cleanup_(unit_warnings_done) struct unit_warnings slips = {0}, joined = {0};
     _cleanup_(freep) char *text = NULL;
     int r = addon_directory_read_file(path, &text, err);
 
@@ -82,6 +82,9 @@ static int read_settings(const char *path, const struct addon *addon, struct add
     r = addon_settings_read(ret, addon, text ?: "", err);
     if (r < 0)
         return err_prefix(err, r, "%s", path);
+    slips_find_joined_words(path, text ?: "", &joined);
+    for (size_t i = 0; i < joined.count; i++)
+        print_warning("%s; %s", joined.items[i].what, joined.items[i].suggestion);
     /* A word too many can leave data out of the backups, or admit an address. */
     slips_find_in_environment(path, text ?: "", false, &slips);
     return slips.count == 0

@@ -63,6 +63,9 @@ static void check_environment_file(struct local_file *unit, const struct manifes
     if (!local_tree_load_small(&unit->tree, entry, &text))
         return;
     slips_find_in_environment(entry->path, text.text, is_for_podman, &unit->notes);
+    /* An add-on's settings have been checked where they were written. */
+    if (!is_for_podman && unit_file_get(unit->file, XFLEET_SECTION, "AddOn") == NULL)
+        slips_find_joined_words(entry->path, text.text, &unit->notes);
     /* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
     if (!is_for_podman && (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL) &&
         has_dynamic_port(unit))

@@ -125,6 +125,10 @@ def test_addon_settings_are_checked(b: Bench) -> None:
                             ("MAIL=\nURL='secret\n", ["line 2: a quote is not closed"])):
         b.file("hello/hello.env", settings)
         assert "secret" not in b.expect(APPLY, 1, "", parts, env=env)[2].replace("keep it secret", "")
+    b.file("hello/hello.env", "\nURL='secret*' cache\n")
+    said = b.expect(["verify", "--fatal-warnings", "hello"], 1, "", ["hello.env, line 2: URL=: systemd drops the blank"],
+                    env={**env, "FLEETCTL_ENDPOINT": "unix:///nowhere"})[2]
+    assert "secret" not in said and said.count("drops the blank") == 1, said
     b.file("outside", "URL=a\n")
     os.remove(f"{b.folder}/hello/hello.env")
     os.symlink("../outside", f"{b.folder}/hello/hello.env")

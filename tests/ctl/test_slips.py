@@ -35,6 +35,15 @@ def test_slips_in_environment_files(b: Bench) -> None:
     verify(b, {"a.container": WEB + "EnvironmentFile=a.env\n", "a.env": good}, "line 3: GREETING=: for Podman, the quotes")
 
 
+def test_words_that_systemd_joins(b: Bench) -> None:
+    service = {"a.service": SERVICE + "EnvironmentFile=%Y/a.env\n"}
+    good = ["A='build@* cache'", 'A="a" ', 'A="a"\r', "A= 'a b'", 'A="a\\" b"', "A='a'\"b\"c", 'A=--chain="a b" c',
+            "A=it's a 'b' c", "# A='a' b", "A='x\nB=\"a\" b\n'", 'A="a " \\\nb', "A=", "A='open"]
+    verify(b, {**service, "a.env": "\n".join(good)})
+    for bad in ("'build@*' cache", '"a" "b"', "'a'\t'b'", " 'a''b' c", '"a\nb" c', "'a\\' b"):
+        verify(b, {**service, "a.env": f"A='1\n2'\n\nLIST={bad}\n"}, "a.env, line 4: LIST=: systemd drops the blank")
+
+
 def test_slips_with_networks(b: Bench) -> None:
     member = WEB + "Network=app.network\n[X-Fleet]\n"
     files = {"app.network": "[Network]\n", "db.container": member + "Announce=sql:5432\n"}
