@@ -188,6 +188,72 @@ paths:
               services: {type: array, items: {$ref: Service}}
               nextPageToken: {$ref: PageToken}
 
+  /fleet/v1/urls:
+    post:
+      operationId: surveyURLs
+      summary: Request all URLs that a change can affect
+      description: >-
+        A client sends it before and after a change, and compares the responses. The URLs are those of the changed units, of the
+        units that depend on them, and of the applications of both; for a releaser, only those of the changed units' applications.
+        At most 64 are requested, eight at a time, within 65 s. Since 3.3.0.
+      x-role: operator
+      x-retries: true
+      x-releaser: true
+      requestBody:
+        schema:
+          type: object
+          properties:
+            units: {type: array, items: {type: string}, description: The changed units. They need not exist.}
+            credential: {type: string, description: The units that use this credential count as changed. Not for a releaser.}
+            machines:
+              type: array
+              items: {type: string}
+              description: The units on the machines with these IDs count as changed. Not for a releaser.
+            unchanged: {type: array, items: {type: string}, description: Further units whose own URLs are requested.}
+            only: {type: array, items: {type: string}, description: Leaves out all other URLs.}
+            waitMs: {type: integer, default: 10000, description: "How long to wait for each URL, from 100 to 60000."}
+            recall:
+              type: string
+              enum: [all, changed]
+              description: >-
+                Shortens the wait for a page that is known to be slow: to 100 ms for all of them, or to 2 s for those of the changed units
+                that have no password.
+      responses:
+        200:
+          description: The results. Below feature level 15, the object is empty.
+          schema:
+            type: object
+            properties:
+              rollbackArguments:
+                type: object
+                additionalProperties: {type: string}
+                description: >-
+                  With "only": for each changed unit whose file came with the newest release, its application, as fleetctl rollback takes it.
+              urls:
+                type: array
+                items:
+                  type: object
+                  required: [url]
+                  description: A URL without a result was not requested; name it in "only" of another request.
+                  properties:
+                    url: {type: string}
+                    result: {type: string, enum: [served, failed, open, unknown, skipped], description: As in URLProbe.}
+                    reason: {type: string, description: As in URLProbe.}
+                    status: {type: integer, description: "The last status, after the redirects within the site. Behind a password or an allow-list, it is that of an instance."}
+                    timedOut: {type: boolean, description: As in URLProbe.}
+                    loop: {type: boolean, description: "The redirects do not end."}
+                    own: {type: boolean, description: "With the status 503: an instance responds so, and not only the proxy."}
+                    hash: {type: string, description: Of the newest file of the unit that publishes the URL. A releaser gets only its own.}
+                    changed: {type: boolean, description: That unit is one of the changed ones.}
+                    unaffected: {type: boolean, description: Only "unchanged" names that unit.}
+                    stopped: {type: boolean, description: That unit is not to run.}
+                    startTimeoutMs: {type: integer, description: How long the URL may take to serve after the change.}
+                    startUnlimited: {type: boolean, description: The unit's start has no timeout.}
+                    slowStatus: {type: integer, description: 'With "recall", the status that the slow page has last given.'}
+                    waitedStatus: {type: integer, description: A status that the unit has given for all of its time to serve.}
+        403: {$ref: Failure, description: "A releaser has named a credential or a machine."}
+        404: {$ref: Failure, description: "A releaser has named a unit that is not its own."}
+
   /fleet/v1/urls/{name}:
     parameters:
       - {name: name, in: path, required: true, description: The name of a unit., schema: {type: string}}

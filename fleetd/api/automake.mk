@@ -101,6 +101,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/queries/run_journals.c fleetd/api/queries/run_journals.h \
 	fleetd/api/queries/streams.c fleetd/api/queries/streams.h \
 	fleetd/api/queries/usage.c \
+	fleetd/api/units/affected.c fleetd/api/units/affected.h \
 	fleetd/api/units/apply.c fleetd/api/units/apply.h \
 	fleetd/api/units/batch.c fleetd/api/units/batch.h \
 	fleetd/api/units/batch_check.c \
@@ -126,6 +127,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/proxies.c fleetd/api/units/proxies.h \
 	fleetd/api/units/url_probes.c fleetd/api/units/url_probes.h \
 	fleetd/api/units/url_queries.c fleetd/api/units/url_queries.h \
+	fleetd/api/units/url_survey.c \
 	fleetd/api/units/url_visits.c \
 	fleetd/api/units/urls.c fleetd/api/units/urls.h \
 	fleetd/api/units/wait.c fleetd/api/units/wait.h

@@ -169,6 +169,9 @@ api_step api_services_get;
 api_begin api_urls_post;
 api_step api_urls_get, api_delivery_get;
 
+/* url_survey.c */
+api_begin api_urls_survey;
+
 /* settings.c */
 api_step api_settings_get;
 api_begin api_settings_patch;

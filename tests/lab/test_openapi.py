@@ -56,6 +56,7 @@ for path in units/db.service state/db.service status/db.service journal/db.servi
 fleetctl notify backup --unit=db && fleetctl list-notices && fleetctl list-data && fleetctl list-applications
 fleetctl list-mirrors
 api POST /fleet/v1/urls/db.service '{}'
+api POST /fleet/v1/urls '{"units": ["db.service"]}'
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
 api GET /fleet/v1/viewer-streams && upgrade /fleet/v1/viewer-streams '{"service": "charts", "port": 9000}'
 for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done

@@ -449,6 +449,13 @@ static void notify(const struct sim_deed *deed)
                                  .body = json_pack("{s:s, s:b}", "unit", unit, "clear", deed->variant > 5)});
 }
 
+static void survey_urls(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed);
+
+    swarm_change(host_a(deed), (struct change){"POST", "urls", .body = json_pack("{s:[s]}", "units", unit)});
+}
+
 static void probe_url(const struct sim_deed *deed)
 {
     _cleanup_(freep) char *unit = instance_of(deed), *path = xasprintf("urls/%s", unit);
@@ -652,6 +659,7 @@ const struct command swarm_commands[] = {
     {{"reboot-machines", 1, swarm_reboot}, "POST reboots", 0},
     {{"exec", 2, open_stream}, "POST streams", 0},
     {{"probe-url", 1, probe_url}, "POST urls/", 16},
+    {{"survey-urls", 1, survey_urls}, "POST urls", 16},
 };
 const size_t swarm_command_count = ARRAY_SIZE(swarm_commands);
 

@@ -32,6 +32,7 @@ API_TESTS = \
 	tests/unit/api/test-truth \
 	tests/unit/api/test-notices \
 	tests/unit/api/test-unit-changes \
+	tests/unit/api/test-url-survey \
 	tests/unit/api/test-urls \
 	tests/unit/api/test-usage \
 	tests/unit/api/test-wait \

@@ -245,6 +245,7 @@ static const struct {
     {"GET", "cluster", false, VIEWER},
     {"POST", "placements", false, OPERATE},
     {"GET", "services", false, VIEWER},
+    {"POST", "urls", false, OPERATE},
     {"GET", "urls", true, VIEWER},
     {"POST", "urls", true, OPERATE},
     {"GET", "deliveries", true, VIEWER},

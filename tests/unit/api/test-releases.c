@@ -622,6 +622,7 @@ static const struct {
     {"POST", "statuses", false, "{\"units\":[\"%s\"]}"},
     {"GET", "units", false, NULL},
     {"GET", "units", true, NULL},
+    {"POST", "urls", false, "{\"units\":[\"%s\"]}"},
     {"GET", "urls", true, NULL},
     {"POST", "urls", true, "{}"},
     {"POST", "wait", false, "{\"units\":[\"%s\"],\"timeoutMs\":0}"},
@@ -710,6 +711,31 @@ static void every_route_keeps_a_releaser_to_its_units(void **state)
     assert_int_equal(count, ARRAY_SIZE(allowed));
 }
 
+static void a_releaser_compares_only_the_urls_of_its_application(void **state)
+{
+    struct world *world = *state;
+
+    assert_int_equal(
+        send_as(world, &root, "PATCH", "settings", "{\"settings\":{\"service_network\":\"10.96.0.0/16\"}}"),
+        200);
+    apply(world, "/shop", HIDDEN "-db.service",
+          OTHER_FILE(HIDDEN "-db") "Announce=80\nPublish=http://shop.test\n", NULL);
+    apply(world, "/" HIDDEN, HIDDEN "-site.service",
+          OTHER_FILE(HIDDEN "-site") "Announce=81\nNeeds=" MIGRATE "\nPublish=http://" HIDDEN ".test\n",
+          NULL);
+    assert_int_equal(send_as(world, &root, "POST", "urls", "{\"units\":[\"" MIGRATE "\"]}"), 200);
+    assert_has(world, HIDDEN ".test");
+    assert_int_equal(send_as(world, &ci, "POST", "urls",
+                             "{\"units\":[\"" MIGRATE "\"],\"unchanged\":[\"" HIDDEN "-site.service\"]}"),
+                     200);
+    assert_has(world, "http://shop.test");
+    assert_has(world, "only an operator sees the cause");
+    assert_lacks(world, HIDDEN);
+    assert_lacks(world, "hash");
+    assert_int_equal(send_as(world, &ci, "POST", "urls", "{\"credential\":\"a\"}"), 403);
+    assert_int_equal(send_as(world, &ci, "POST", "urls", "{\"machines\":[\"" ID_A "\"]}"), 403);
+}
+
 static void an_application_tells_nothing_of_other_units(void **state)
 {
     struct world *world = *state;
@@ -775,6 +801,7 @@ int main(void)
         SHOP(revocation_ends_a_request_that_waits),
         SHOP(a_unit_without_the_name_is_gone),
         SHOP(every_route_keeps_a_releaser_to_its_units),
+        SHOP(a_releaser_compares_only_the_urls_of_its_application),
         SHOP(an_application_tells_nothing_of_other_units),
         SHOP(a_message_finds_no_unit),
         SHOP(a_long_message_is_cut),
