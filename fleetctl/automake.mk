@@ -276,7 +276,9 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/unit_outcome.c fleetctl/wait/unit_outcome.h \
 	fleetctl/wait/unit_report.c fleetctl/wait/unit_report.h \
 	fleetctl/wait/unit_warnings.c fleetctl/wait/unit_warnings.h \
+	fleetctl/wait/url_comparison.c fleetctl/wait/url_comparison.h \
 	fleetctl/wait/url_probe.c fleetctl/wait/url_probe.h \
+	fleetctl/wait/url_verdict.c fleetctl/wait/url_verdict.h \
 	fleetctl/wait/wait.c fleetctl/wait/wait.h
 
 # The dashboard's page, as C arrays. The directories are prerequisites, too, because a removed file changes only them.

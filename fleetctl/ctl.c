@@ -28,6 +28,7 @@ void ctl_done(struct ctl *ctl)
     json_decref(ctl->hostnames);
     json_decref(ctl->machines);
     json_decref(ctl->applications);
+    json_decref(ctl->urls_before);
     strlist_done(&ctl->uploaded);
     read_meter_done(&ctl->read_meter);
     selector_done(&ctl->selector);

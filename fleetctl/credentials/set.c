@@ -23,6 +23,7 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/goals.h"
+#include "fleetctl/wait/url_probe.h"
 #include "units/credentials/uses.h"
 #include "units/publish.h"
 
@@ -251,6 +252,8 @@ int credential_set(struct ctl *ctl, const char *name, const char *value)
     r = readmits || is_prefix ? 0 : add_value(ctl, name, value, body, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
+    if (!is_unit && !ctl->options.no_restart)
+        url_probe_before_credential(ctl, name);
     r = is_unit ? 0 : ctl_api_call(ctl->api, "PUT", path, body, 0, &answer, &err);
     if (is_unit || (r < 0 && may_ask_as_unit(ctl, r)))
         return set_as_unit(ctl, name, path, body);

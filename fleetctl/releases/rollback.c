@@ -17,6 +17,7 @@
 #include "fleetctl/verbs/rollout.h"
 #include "fleetctl/wait/goals.h"
 #include "fleetctl/wait/results.h"
+#include "fleetctl/wait/url_probe.h"
 
 struct rollback {
     struct ctl *ctl;
@@ -170,6 +171,19 @@ static int stage_print_plan(struct rollback *rollback)
 }
 
 /* ---- the change ---- */
+
+static int stage_probe_urls(struct rollback *rollback)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    strlist_copy(&names, &rollback->units);
+    for (size_t i = 0; i < rollback->undo_count; i++)
+        JSON_FOREACH (unit, json_object_get(rollback->undos[i].response, "units"))
+            strlist_add(&names, ctl_api_text(unit, "name"));
+    if (names.count > 0)
+        url_probe_before(rollback->ctl, &names);
+    return CTL_EXIT_DONE;
+}
 
 static int stage_send_applications(struct rollback *rollback)
 {
@@ -351,7 +365,8 @@ int verb_rollback(struct ctl *ctl, const struct strlist *args)
 {
     static stage_fn *const plan[] = {stage_ask_level, stage_sort_arguments, stage_plan_applications,
                                      stage_plan_units, NULL};
-    static stage_fn *const change[] = {stage_send_applications, stage_send_units, stage_wait, NULL};
+    static stage_fn *const change[] = {stage_probe_urls, stage_send_applications, stage_send_units,
+                                       stage_wait, NULL};
     _cleanup_(rollback_done) struct rollback rollback = {.ctl = ctl, .args = args, .steps = json_object()};
     int code = check_options(ctl, args);
 

@@ -14,6 +14,8 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/move_state.h"
 #include "fleetctl/verbs/rebalance_hint.h"
+#include "fleetctl/wait/url_comparison.h"
+#include "fleetctl/wait/url_probe.h"
 #include "fleetctl/wait/wait.h"
 
 /* How long a drain lets running jobs go on, if it is not told. */
@@ -88,8 +90,10 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
         code = move_state_off(ctl, ids, true, movable);
     if (code == CTL_EXIT_DONE && ctl->options.dry_run)
         return plan_try_drain(ctl, ids, movable);
-    if (code == CTL_EXIT_DONE)
+    if (code == CTL_EXIT_DONE) {
+        url_probe_before_drain(ctl, ids);
         code = set_availability(ctl, ids, "draining", &reply);
+    }
     JSON_FOREACH (warning, json_object_get(reply, "warnings"))
         print_warning("%s", json_string_value(warning) ?: "");
     if (code == CTL_EXIT_DONE && ctl->options.with_state)
@@ -108,7 +112,7 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
     code = units.count > 0 ? wait_until_elsewhere(ctl, &units, ids) : CTL_EXIT_DONE;
     if (code == CTL_EXIT_DONE)
         machine_print_each(ctl, ids, "drained");
-    return code;
+    return url_comparison_after_restart(ctl, &units, code);
 }
 
 /* Returns false if no mirror has a copy of the unit's data. */

@@ -17,6 +17,8 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/move_state.h"
 #include "fleetctl/wait/start_watch.h"
+#include "fleetctl/wait/url_comparison.h"
+#include "fleetctl/wait/url_probe.h"
 #include "fleetctl/wait/wait.h"
 
 static void print_move(struct ctl *ctl, const char *name, const json_t *reply)
@@ -88,12 +90,29 @@ static int check_empty(struct ctl *ctl, const char *name)
     return CTL_EXIT_DONE;
 }
 
+/* Changes the home without copying the data. 'machine_id' may be NULL. Returns an enum ctl_exit. */
+static int move_home(struct ctl *ctl, char *name, json_t *machine_id)
+{
+    _cleanup_(json_decrefp)
+        json_t *body = json_pack("{s:s, s:s, s:O*}", "unit", name, "state",
+                                 ctl->options.empty ? "empty" : "copied", "machineID", machine_id),
+               *reply = NULL;
+    struct err err = {0};
+    const int r = ctl_api_call(ctl->api, "POST", "homes", body, 0, &reply, &err);
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "moving", name);
+    print_move(ctl, name, reply);
+    warn_of_old_state(ctl, name, reply);
+    return wait_for_move(ctl, name, reply);
+}
+
 int verb_move(struct ctl *ctl, const struct strlist *args)
 {
     const struct ctl_options *o = &ctl->options;
     _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[0]);
-    _cleanup_(json_decrefp) json_t *ids = json_array(), *body = NULL, *reply = NULL;
-    struct err err = {0};
+    const struct strlist names = {.items = &name, .count = 1};
+    _cleanup_(json_decrefp) json_t *ids = json_array();
     int r = CTL_EXIT_DONE;
 
     if (application_is_argument(args->items[0]))
@@ -123,16 +142,12 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
         r = check_empty(ctl, name);
     if (r != CTL_EXIT_DONE)
         return r;
-    if (!o->empty && !o->copied)
-        return move_state(ctl, name, json_string_value(json_array_get(ids, 0)));
-    body = json_pack("{s:s, s:s, s:O*}", "unit", name, "state", o->empty ? "empty" : "copied", "machineID",
-                     json_array_get(ids, 0));
-    r = ctl_api_call(ctl->api, "POST", "homes", body, 0, &reply, &err);
-    if (r < 0)
-        return move_fail(ctl, &err, r, "moving", name);
-    print_move(ctl, name, reply);
-    warn_of_old_state(ctl, name, reply);
-    return wait_for_move(ctl, name, reply);
+    url_probe_before(ctl, &names);
+    if (o->empty || o->copied)
+        r = move_home(ctl, name, json_array_get(ids, 0));
+    else
+        r = move_state(ctl, name, json_string_value(json_array_get(ids, 0)));
+    return url_comparison_after_restart(ctl, &names, r);
 }
 
 int verb_clean(struct ctl *ctl, const struct strlist *args)

@@ -14,6 +14,8 @@
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/url_comparison.h"
+#include "fleetctl/wait/url_probe.h"
 #include "protocol/limits.h"
 
 #define ANSWER_MS 10000u /* For the hosts' answers, besides the wait. */
@@ -84,12 +86,15 @@ static int resolve(struct ctl *ctl, const struct strlist *args, bool restarts, s
 static int give_order(struct ctl *ctl, const struct strlist *args, json_t *body)
 {
     const char *order = ctl_api_text(body, "order");
+    const bool compares_urls = streq(order, "reload") || streq(order, "try-restart");
     _cleanup_(json_decrefp) json_t *answers = json_object();
     _cleanup_(strlist_done) struct strlist names = {0};
     int worst = CTL_EXIT_DONE, code = resolve(ctl, args, streq(order, "try-restart"), &names, &worst);
 
     if (code != CTL_EXIT_DONE)
         return code;
+    if (compares_urls)
+        url_probe_before(ctl, &names);
     json_object_set_new(body, "waitMs", json_integer(ctl->options.no_block ? 0 : API_ORDER_WAIT_MS_MAX));
     for (size_t i = 0; i < names.count; i++) {
         struct err err = {0};
@@ -101,7 +106,7 @@ static int give_order(struct ctl *ctl, const struct strlist *args, json_t *body)
         code = check_answer(ctl, names.items[i], json_object_get(answers, names.items[i]), order);
         worst = code > worst ? code : worst;
     }
-    return worst;
+    return compares_urls ? url_comparison_after_restart(ctl, &names, worst) : worst;
 }
 
 int verb_reload(struct ctl *ctl, const struct strlist *args)

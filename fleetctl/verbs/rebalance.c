@@ -13,6 +13,8 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/retry.h"
+#include "fleetctl/wait/url_comparison.h"
+#include "fleetctl/wait/url_probe.h"
 #include "fleetctl/wait/wait.h"
 
 #define OBSTACLE_MS 10000 /* How long something may be in the way of the next move. */
@@ -145,8 +147,12 @@ static int begin_move(struct rebalancing *b, json_t **ret, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:s, s:s}", "unit", ctl_api_text(b->asked, "unit"), "to", ctl_api_text(b->asked, "to"));
-    int r = ctl_api_call(b->ctl->api, "POST", "rebalance", body, 0, NULL, err);
+    _cleanup_(strlist_done) struct strlist units = {0};
+    int r;
 
+    strlist_add(&units, ctl_api_text(b->asked, "unit"));
+    url_probe_before(b->ctl, &units);
+    r = ctl_api_call(b->ctl->api, "POST", "rebalance", body, 0, NULL, err);
     if (r < 0 && ctl_api_is_unanswered(r)) /* The unit may be moving: to ask again does no harm. */
         return retry_move(b, r);
     if (r == 0) {
@@ -161,13 +167,16 @@ static int begin_move(struct rebalancing *b, json_t **ret, struct err *err)
 /* Waits until the unit runs on its new machine, and the old one has stopped it. */
 static int finish_move(struct rebalancing *b, json_t *move)
 {
+    _cleanup_(strlist_done) struct strlist units = {0};
     int code;
 
+    strlist_add(&units, ctl_api_text(move, "unit"));
     say_move(b->ctl, move, "moves");
     code = wait_until_moved(b->ctl, ctl_api_text(move, "unit"), ctl_api_text(move, "from"));
-    ctl_api_set_interrupt(b->ctl->api, b->interrupt.fd); /* The wait had its own. */
     if (code == CTL_EXIT_DONE)
         json_array_append(b->made, move);
+    code = url_comparison_after_restart(b->ctl, &units, code);
+    ctl_api_set_interrupt(b->ctl->api, b->interrupt.fd); /* The waits had their own. */
     return code;
 }
 

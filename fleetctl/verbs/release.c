@@ -121,6 +121,14 @@ static int pull_unit(struct release *release, const char *name, json_t *pulls, j
     return 0;
 }
 
+static void probe_present_urls(const struct release *release)
+{
+    if (url_probe_before(release->ctl, &release->names))
+        return;
+    for (size_t i = 0; i < release->names.count; i++)
+        url_probe_before_change(release->ctl, release->names.items[i]);
+}
+
 static int send_release(struct release *release, struct err *err)
 {
     const struct ctl_options *o = &release->ctl->options;
@@ -132,6 +140,7 @@ static int send_release(struct release *release, struct err *err)
         r = pull_unit(release, release->names.items[i], pulls, items, err);
     if (r < 0)
         return r;
+    probe_present_urls(release);
     body = json_pack("{s:O, s:O*, s:s*, s:s*, s:b}", "units", items, "ticket", release->ticket, "tag", o->tag,
                      "message", o->message, "dryRun", o->dry_run);
     json_object_set(body, "source", release->statement);
@@ -163,8 +172,6 @@ static int begin(struct release *release, const struct strlist *args)
         code = add_units(release, args->items[i]);
     if (code != CTL_EXIT_DONE)
         return code;
-    for (size_t i = 0; i < release->names.count; i++)
-        url_probe_before_change(ctl, release->names.items[i]);
     release->statement = statement_new(&(struct strlist){.items = (char *[]){(char *)"."}, .count = 1});
     r = send_release(release, &err);
     for (unsigned i = 1; i < ATTEMPTS_MAX && r < 0 && streq(ctl_api_reason(ctl->api), API_REASON_NOT_PULLED);

@@ -18,6 +18,7 @@
 #include "fleetctl/quadlet/local_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/goals.h"
+#include "fleetctl/wait/url_probe.h"
 #include "units/name.h"
 
 struct restart {
@@ -298,6 +299,8 @@ static int follow(struct restart *m, const json_t *generations)
             print_error("Unit(%s) was restarted.", done.items[i]);
     if (code == CTL_EXIT_INTERRUPTED)
         return code;
+    for (size_t i = 0; i < done.count; i++)
+        goals_add(&goals, GOAL_RESTARTED, done.items[i]);
     later = goals_wait(&goals, CTL_EXIT_DONE);
     code = later > code ? later : code; /* A unit that may run on a silent machine outranks a failure. */
     return code != CTL_EXIT_DONE ? code : m->code;
@@ -311,6 +314,8 @@ int verb_restart(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r = resolve(&m, args, &err);
 
+    if (r == 0)
+        url_probe_before(ctl, &m.named);
     if (r == 0)
         r = commit(&m, generations, &err);
     if (r == 0)

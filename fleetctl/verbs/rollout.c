@@ -11,6 +11,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/url_probe.h"
 
 static const char *const step_words[] = {
     [ROLLOUT_STEP_PAUSE] = "pause", [ROLLOUT_STEP_RESUME] = "resume", [ROLLOUT_STEP_BACK] = "rollback"};
@@ -230,6 +231,7 @@ int verb_resume(struct ctl *ctl, const struct strlist *args)
 
     if (code != CTL_EXIT_DONE || names.count == 0)
         return code;
+    url_probe_before(ctl, &names);
     code = rollout_change(ctl, &names, ROLLOUT_STEP_RESUME, NULL);
     if (code != CTL_EXIT_DONE || ctl->options.no_block)
         return code;

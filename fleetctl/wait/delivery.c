@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/times.h"
@@ -14,13 +13,10 @@
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/rollout.h"
-#include "fleetctl/wait/url_probe.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/url_probe.h"
-#include "units/publish.h"
 
-#define POLL_MS  250u
-#define BRIEF_MS 2000u /* How long the probe of a URL that need not serve is repeated. */
+#define POLL_MS 250u
 
 static bool has_state(const json_t *item, const char *state)
 {
@@ -86,156 +82,57 @@ int delivery_wait(struct ctl *ctl, const char *credential)
     return exit_of(answer);
 }
 
-/* The URLs of one unit. */
-struct site {
-    struct ctl *ctl;
-    const char *unit;
-    const json_t *answer; /* Of GET /urls/NAME. */
-    uint64_t begin_ms;    /* Of its time to serve. A slow page takes none of that from the next URL. */
-    bool must_serve;
-};
-
-/* 'unprobed': why no request was sent; NULL: the URL has passed its probe. */
-static void print_route(const struct site *site, const json_t *item, const char *unprobed)
+static int fail_route(const struct ctl *ctl, const char *unit, const char *reason, int code)
 {
-    const char *url = ctl_api_text(item, "url"), *lost = ctl_api_text(site->answer, "lostProxies"),
-               *certificate = ctl_api_text(item, "certificate");
-    const char *word = unprobed == NULL ? "Published" : "Routed",
-               *fault = publish_certificate_fault(certificate);
-    _cleanup_(freep) char *where = xasprintf("%s%s%s", url, lost[0] != '\0' ? " except on " : "", lost);
-
-    if (fault != NULL)
-        print_line("%s %s: %s (apply does not wait for one; see fleetctl status)", word, where, fault);
-    else
-        print_line("%s %s%s", word, where, streq(certificate, "valid") ? ", with a valid certificate" : "");
-    if (unprobed != NULL)
-        print_warning("%s was not probed: %s", url, unprobed);
-    if (lost[0] != '\0')
-        print_warning(
-            "the proxy of a lost machine may still serve %s without its present PublishPassword= or "
-            "PublishAllow=: reconnect %s, or switch it off",
-            url, lost);
-}
-
-static int fail_url(const struct site *site, const char *reason, int code)
-{
-    results_note(site->ctl, site->unit, result_of_exit(code), reason);
+    results_note(ctl, unit, result_of_exit(code), reason);
     return code;
 }
 
-static char *way_back(const struct site *site, const json_t *expected)
+/* Adds the URL to the comparison if the proxies have its route, and the leader can request it. */
+static int check_route(struct url_comparison *comparison, const char *unit, json_t *routes, json_t *route)
 {
-    const json_int_t number = ctl_api_number(expected, "rollbackTo");
+    const struct ctl *ctl = comparison->ctl;
+    const char *url = ctl_api_text(route, "url"), *reason = ctl_api_text(route, "reason");
+    const bool is_routed = has_state(route, "active") || has_state(route, "unserved"),
+               can_probe = json_object_get(routes, "expected") != NULL;
 
-    if (json_object_get(expected, "rollbackTo") == NULL)
-        return xstrdup("apply the files with which it has served");
-    return number > 0 ? xasprintf("fleetctl rollback --to=%" JSON_INTEGER_FORMAT " %s", number, site->unit)
-                      : xasprintf("fleetctl rollback %s", site->unit);
-}
-
-/* A URL that is expected to serve gets the unit's time to serve. */
-static struct url_patience patience_for(const struct site *site, const json_t *item, bool is_expected)
-{
-    const struct time_to_serve time = {
-        .ms = (uint64_t)ctl_api_number(site->answer, "startTimeoutMs"),
-        .is_unlimited = json_is_true(json_object_get(site->answer, "startUnlimited")),
-    };
-    uint64_t ms = 0;
-
-    if (is_expected)
-        ms = time.ms;
-    else if (has_state(item, "active"))
-        ms = BRIEF_MS;
-    return (struct url_patience){MIN(site->begin_ms + ms, wait_deadline_ms(site->ctl, ms)), time};
-}
-
-/* A failure changes the exit status only if the URL must serve, or has served before this revision, and never
- * with it. */
-static int probe_url(struct site *site, const json_t *item)
-{
-    const json_t *expected =
-        ctl_api_find(json_object_get(site->answer, "expected"), "url", ctl_api_text(item, "url"));
-    const bool is_expected = expected != NULL || site->must_serve;
-    const struct url_patience patience = patience_for(site, item, is_expected);
-    const char *url = ctl_api_text(item, "url"), *result, *reason;
-    _cleanup_(json_decrefp) json_t *probe = NULL;
-    struct err err = {0};
-    const int r = url_probe_until(site->ctl, site->unit, url, &patience, &probe, &err);
-
-    if (r == -EINTR)
-        return fail_wait(&err, r, url);
-    result = r < 0 ? "unknown" : ctl_api_text(probe, "result");
-    reason = r < 0 ? err_text(&err, r) : ctl_api_text(probe, "reason");
-    if (streq(result, "served"))
-        site->begin_ms = now_ms();
-    if (streq(result, "open")) {
-        print_error("%s is open to all: %s", url, reason);
-        return fail_url(site, reason, CTL_EXIT_FAILED);
-    }
-    if (expected == NULL && is_expected && streq(result, "failed"))
-        return fail_url(site, reason, ctl_error("%s is not served: %s", url, reason));
-    if (is_expected && streq(result, "failed")) {
-        _cleanup_(freep) char *advice = way_back(site, expected);
-
-        print_error("%s is no longer served: %s. If the unit's revision is the cause: %s", url, reason,
-                    advice);
-        return fail_url(site, reason, CTL_EXIT_FAILED);
-    }
-    if (is_expected && streq(result, "unknown")) {
-        print_error("Cannot tell whether %s is %sserved: %s", url, expected != NULL ? "still " : "", reason);
-        return fail_url(site, reason, CTL_EXIT_UNKNOWN);
-    }
-    if (streq(result, "failed"))
-        print_warning("%s is not served: %s", url, reason);
-    else
-        print_route(site, item, streq(result, "served") ? NULL : reason);
-    return CTL_EXIT_DONE;
-}
-
-static int check_url(struct site *site, const json_t *item)
-{
-    const char *url = ctl_api_text(item, "url"), *reason = ctl_api_text(item, "reason");
-    const bool is_routed = has_state(item, "active") || has_state(item, "unserved"),
-               can_probe = json_object_get(site->answer, "expected") != NULL;
-
-    if (has_state(item, "unused") && site->must_serve)
-        return fail_url(site, reason,
-                        ctl_error("%s is not served: %s; run \"fleetctl add --now publish\"", url, reason));
-    if (has_state(item, "unused")) {
+    if (has_state(route, "unused") && comparison->must_serve)
+        return fail_route(ctl, unit, reason,
+                          ctl_error("%s is not served: %s; run \"fleetctl add --now publish\"", url, reason));
+    if (has_state(route, "unused")) {
         print_warning("%s is not served: %s; run \"fleetctl add publish\", and apply publish/", url, reason);
-    } else if (has_state(item, "active") && !can_probe) {
-        print_route(site, item, URL_PROBE_TOO_OLD);
-    } else if (site->ctl->options.no_block) {
+    } else if (has_state(route, "active") && !can_probe) {
+        url_print_route(routes, route, URL_PROBE_TOO_OLD);
+    } else if (ctl->options.no_block) {
         print_line("Publishing %s (fleetctl list-services shows the progress)", url);
     } else if (is_routed && can_probe) {
-        return probe_url(site, item);
+        url_comparison_add(comparison, unit, routes, route);
     } else if (is_routed) {
         print_warning("%s is not served: %s", url, reason);
     } else {
         print_error("Not all proxies serve %s: %s", url, reason);
-        return fail_url(site, reason, exit_of(item));
+        json_object_del(ctl->urls_before, url); /* It is reported only once. */
+        return fail_route(ctl, unit, reason, exit_of(route));
     }
     return CTL_EXIT_DONE;
 }
 
-int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units, bool must_serve)
+int delivery_wait_for_routes(struct url_comparison *comparison, const struct strlist *units)
 {
-    const uint64_t deadline_ms = deadline_of(ctl);
+    const uint64_t deadline_ms = deadline_of(comparison->ctl);
     int code = CTL_EXIT_DONE;
 
-    for (size_t i = 0; i < units->count && code != CTL_EXIT_INTERRUPTED; i++) {
-        _cleanup_(json_decrefp) json_t *answer = NULL;
+    for (size_t i = 0; i < units->count; i++) {
+        _cleanup_(json_decrefp) json_t *routes = NULL;
         struct err err = {0};
-        const int r = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer, &err);
-        struct site site = {ctl, units->items[i], answer, now_ms(), must_serve};
+        const int r = read_settled(comparison->ctl, "urls", units->items[i], deadline_ms, &routes, &err);
 
         if (r == -ENOENT) /* The leader is too old for URLs, or the unit is gone. */
             continue;
         if (r < 0)
             return fail_wait(&err, r, units->items[i]);
-        JSON_FOREACH (url, json_object_get(answer, "urls"))
-            if (code != CTL_EXIT_INTERRUPTED)
-                code = rollout_worse_status(code, check_url(&site, url));
+        JSON_FOREACH (route, json_object_get(routes, "urls"))
+            code = rollout_worse_status(code, check_route(comparison, units->items[i], routes, route));
     }
-    return code;
+    return rollout_worse_status(code, url_comparison_run(comparison));
 }

@@ -3,6 +3,7 @@
 
 #include "fleetctl/wait/goals.h"
 
+#include "base/alloc.h"
 #include "base/times.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/mirrors/mirrors.h"
@@ -18,7 +19,7 @@ static const struct {
     [GOAL_MOVED] = {CTL_EXIT_UNKNOWN, false},  [GOAL_ROLLED_OUT] = {CTL_EXIT_UNKNOWN, false},
     [GOAL_DEPENDENT] = {CTL_EXIT_DONE, true},  [GOAL_PREPARED] = {CTL_EXIT_UNKNOWN, true},
     [GOAL_PROBED] = {CTL_EXIT_FAILED, false},  [GOAL_MIRRORED] = {CTL_EXIT_DONE, false},
-    [GOAL_PUBLISHED] = {CTL_EXIT_DONE, false},
+    [GOAL_PUBLISHED] = {CTL_EXIT_DONE, false}, [GOAL_RESTARTED] = {CTL_EXIT_DONE, false},
 };
 
 void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind)
@@ -32,6 +33,7 @@ void goals_done(struct goals *goals)
 {
     for (size_t i = 0; i < GOAL_KIND_COUNT; i++)
         strlist_done(&goals->units[i]);
+    strlist_done(&goals->updated);
     rollout_follower_done(&goals->rollouts);
 }
 
@@ -43,7 +45,33 @@ void goals_add(struct goals *goals, enum goal_kind kind, const char *unit)
 void goals_add_rollout(struct goals *goals, const char *unit, json_int_t revision)
 {
     goals_add(goals, GOAL_ROLLED_OUT, unit);
+    if (revision > 1)
+        strlist_add(&goals->updated, unit);
     json_object_set_new(goals->rollouts.goals, unit, json_integer(revision));
+}
+
+static int wait_for_urls(struct goals *goals)
+{
+    static const enum goal_kind changes[] = {GOAL_STARTED,    GOAL_DESTROYED, GOAL_MOVED,
+                                             GOAL_ROLLED_OUT, GOAL_DEPENDENT, GOAL_RESTARTED};
+    const bool has_destroyed = goals->units[GOAL_DESTROYED].count > 0;
+    _cleanup_(strlist_done) struct strlist changed = {0};
+    _cleanup_(url_comparison_done) struct url_comparison comparison = {
+        .ctl = goals->ctl,
+        .kind = goals->rollouts.kind,
+        .changed = &changed,
+        /* No rollback brings a destroyed unit back. */
+        .undoable = has_destroyed ? &(struct strlist){0} : &goals->updated,
+        .must_serve = goals->urls_must_serve,
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(changes); i++)
+        for (size_t j = 0; j < goals->units[changes[i]].count; j++)
+            strlist_add(&changed, goals->units[changes[i]].items[j]);
+    /* The leader no longer knows the application of a destroyed unit. */
+    for (size_t i = 0; has_destroyed && i < goals->units[GOAL_PUBLISHED].count; i++)
+        strlist_add(&changed, goals->units[GOAL_PUBLISHED].items[i]);
+    return delivery_wait_for_routes(&comparison, &goals->units[GOAL_PUBLISHED]);
 }
 
 static int wait_for_kind(struct goals *goals, enum goal_kind kind)
@@ -66,10 +94,11 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     case GOAL_MOVED: return wait_until_elsewhere(ctl, units, NULL);
     case GOAL_ROLLED_OUT: return rollout_follow(&goals->rollouts);
     case GOAL_DEPENDENT: return wait_for_units(ctl, WAIT_START, units, NULL, NULL);
+    case GOAL_RESTARTED: return CTL_EXIT_DONE;
     case GOAL_PREPARED: return wait_until_prepared(ctl, units);
     case GOAL_PROBED: unit_warnings_print(ctl, units, &goals->places); return CTL_EXIT_DONE;
     case GOAL_MIRRORED: return mirrors_wait_for_copies(ctl, units);
-    default: return delivery_wait_for_routes(ctl, units, goals->urls_must_serve);
+    default: return wait_for_urls(goals);
     }
 }
 
@@ -82,7 +111,7 @@ int goals_wait(struct goals *goals, int code)
     if (no_block)
         results_note_pending(goals->ctl, &goals->units[GOAL_STARTED]);
     for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++)
-        if (goals->units[kind].count > 0 && code <= (int)kinds[kind].worst)
+        if ((goals->units[kind].count > 0 || kind == GOAL_PUBLISHED) && code <= (int)kinds[kind].worst)
             code = rollout_worse_status(code, wait_for_kind(goals, kind));
     return code;
 }

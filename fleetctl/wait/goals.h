@@ -13,16 +13,18 @@ enum goal_kind {
     GOAL_MOVED,      /* The unit leaves its machine. */
     GOAL_ROLLED_OUT, /* For goals_add_rollout(). */
     GOAL_DEPENDENT,  /* systemd restarts the unit together with that of a rollout. */
+    GOAL_RESTARTED,  /* The command has waited for its restart already. */
     GOAL_PREPARED,   /* The unit is only loaded, but its preparation can fail. */
     GOAL_PROBED,     /* Its machines have probed its ports, and its warnings are printed. */
     GOAL_MIRRORED,   /* Its mirror has a first copy. */
-    GOAL_PUBLISHED,  /* The proxies serve its URLs. */
+    GOAL_PUBLISHED,  /* The proxies serve its URLs. All URLs that the other goals affect are compared, too. */
     GOAL_KIND_COUNT,
 };
 
 struct goals {
     struct ctl *ctl;
     struct strlist units[GOAL_KIND_COUNT];
+    struct strlist updated; /* Those of GOAL_ROLLED_OUT that have an earlier revision. */
     struct rollout_follower rollouts;
     struct unit_places places;
     bool urls_must_serve; /* A URL that has never served is a failure, too. */

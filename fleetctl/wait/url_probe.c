@@ -4,97 +4,113 @@
 #include "fleetctl/wait/url_probe.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/times.h"
-#include "fleetctl/output/output.h"
-#include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/retry.h"
 #include "protocol/url_probe.h"
 #include "units/publish.h"
 
-#define PAUSE_MIN_MS 500u
-#define PAUSE_MAX_MS 4000u
+#define BEFORE_MS 2000u /* A site that hangs holds up its repair for this long. */
 
-static int probe(struct ctl *ctl, const char *unit, const char *url, uint64_t wait_ms, json_t **ret,
-                 struct err *err)
+int url_probe_one(struct ctl *ctl, const char *unit, const char *url, uint64_t wait_ms, json_t **ret,
+                  struct err *err)
 {
     _cleanup_(freep) char *escaped = ctl_api_escape(unit),
                           *path = xasprintf("urls/%s?waitMs=%" PRIu64, escaped, wait_ms);
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:s*}", "url", url);
 
-    json_decref(TAKE_PTR(*ret));
     return ctl_api_call(ctl->api, "POST", path, body, wait_ms + URL_PROBE_REPLY_MS, ret, err);
+}
+
+int url_probe_many(struct ctl *ctl, json_t *body, uint64_t wait_ms, json_t **ret, struct err *err)
+{
+    json_object_set_new(body, "waitMs", json_integer((json_int_t)wait_ms));
+    return ctl_api_call(ctl->api, "POST", "urls", body, URL_PROBE_MAX_MS + URL_PROBE_REPLY_MS, ret, err);
+}
+
+/* Keeps the probes by their URLs. Returns the URLs that were too many for one request. */
+static json_t *keep_probes(const json_t *reply, json_t *by_url)
+{
+    json_t *left = json_array();
+
+    JSON_FOREACH (probe, json_object_get(reply, "urls")) {
+        if (json_object_get(probe, "result") != NULL)
+            json_object_set(by_url, ctl_api_text(probe, "url"), probe);
+        else
+            json_array_append(left, json_object_get(probe, "url"));
+    }
+    return left;
+}
+
+/* Takes over 'value'. An error does not matter: the command itself meets it, or the leader is too old. */
+static bool probe_before(struct ctl *ctl, const char *member, json_t *value)
+{
+    const uint64_t end_ms = now_ms() + BEFORE_MS;
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:o, s:s}", member, value, "recall", "all");
+
+    json_decref(TAKE_PTR(ctl->urls_before));
+    if (ctl->options.dry_run || ctl->options.no_block)
+        return true;
+    do {
+        _cleanup_(json_decrefp) json_t *reply = NULL;
+
+        if (url_probe_many(ctl, body, BEFORE_MS, &reply, &(struct err){0}) < 0 ||
+            json_object_get(reply, "urls") == NULL)
+            break;
+        if (ctl->urls_before == NULL)
+            ctl->urls_before = json_object();
+        json_object_set_new(body, "only", keep_probes(reply, ctl->urls_before));
+    } while (json_array_size(json_object_get(body, "only")) > 0 && now_ms() < end_ms);
+    return ctl->urls_before != NULL;
+}
+
+bool url_probe_before(struct ctl *ctl, const struct strlist *units)
+{
+    return probe_before(ctl, "units", ctl_api_array(units));
+}
+
+void url_probe_before_credential(struct ctl *ctl, const char *credential)
+{
+    probe_before(ctl, "credential", json_string(credential));
+}
+
+void url_probe_before_drain(struct ctl *ctl, json_t *machine_ids)
+{
+    probe_before(ctl, "machines", json_incref(machine_ids));
 }
 
 /* An error does not matter: the unit may be new, or the leader too old. */
 void url_probe_before_change(struct ctl *ctl, const char *unit)
 {
-    _cleanup_(json_decrefp) json_t *answer = NULL;
+    for (unsigned i = 0; i < PUBLISHED_URLS_MAX && !ctl->options.dry_run && !ctl->options.no_block; i++) {
+        _cleanup_(json_decrefp) json_t *probe = NULL;
 
-    for (unsigned i = 0; i < PUBLISHED_URLS_MAX && !ctl->options.dry_run && !ctl->options.no_block; i++)
-        if (probe(ctl, unit, NULL, URL_PROBE_MS, &answer, &(struct err){0}) < 0 ||
-            !streq(ctl_api_text(answer, "result"), "served"))
+        if (url_probe_one(ctl, unit, NULL, URL_PROBE_MS, &probe, &(struct err){0}) < 0 ||
+            !url_response_is_served(url_probe_response(probe)))
             break;
-}
-
-static bool may_change(const json_t *answer)
-{
-    return streq(ctl_api_text(answer, "result"), "failed") ||
-           streq(ctl_api_text(answer, "result"), "unknown");
-}
-
-/* The deadline, or the earlier end of the time for which the instance may respond with such an error. */
-static uint64_t end_of(const struct url_patience *patience, const json_t *answer, uint64_t *errors_since_ms)
-{
-    const uint64_t allowed_ms =
-        time_to_serve_with_status(patience->time, (unsigned)ctl_api_number(answer, "status"));
-
-    if (allowed_ms == patience->time.ms)
-        return patience->deadline_ms;
-    if (*errors_since_ms == 0)
-        *errors_since_ms = now_ms();
-    return MIN(patience->deadline_ms, *errors_since_ms + allowed_ms);
-}
-
-static void print_wait(const char *url, uint64_t left_ms, const json_t *answer)
-{
-    print_line("Waiting up to %us for %s: %s", (unsigned)(left_ms / 1000), url,
-               ctl_api_text(answer, "reason"));
-    fflush(stdout);
-}
-
-int url_probe_until(struct ctl *ctl, const char *unit, const char *url, const struct url_patience *patience,
-                    json_t **ret, struct err *err)
-{
-    struct interrupt interrupt;
-    uint64_t wait_ms = URL_PROBE_MS, errors_since_ms = 0;
-    bool has_told = false;
-    int r = 0;
-
-    interrupt_begin(&interrupt, ctl->api);
-    for (uint64_t ms = PAUSE_MIN_MS; r == 0; ms = MIN(2 * ms, PAUSE_MAX_MS)) {
-        uint64_t end_ms, left_ms;
-        bool is_slow;
-
-        r = probe(ctl, unit, url, wait_ms, ret, err);
-        if (!(r < 0 ? ctl_api_is_transient(r) : may_change(*ret)))
-            break;
-        end_ms = end_of(patience, *ret, &errors_since_ms);
-        left_ms = end_ms - MIN(end_ms, now_ms());
-        if (left_ms < ms)
-            break;
-        /* The first request may have met a copy that was stopping. The next one waits like a visitor. */
-        is_slow = json_is_true(json_object_get(*ret, "timedOut"));
-        wait_ms = url_probe_wait_ms(is_slow ? left_ms - ms : 0);
-        if (r >= 0 && !has_told && (is_slow || ms == PAUSE_MAX_MS)) {
-            print_wait(url, left_ms, *ret);
-            has_told = true;
-        }
-        r = pause_ms(ms);
     }
-    interrupt_end(&interrupt, ctl->api);
-    return r;
+}
+
+/* The leader has not waited for a page that it knows to be slow. */
+static bool is_recalled(const json_t *probe)
+{
+    return ctl_api_flag(probe, "timedOut") && json_object_get(probe, "slowStatus") != NULL;
+}
+
+unsigned url_probe_status(const json_t *probe)
+{
+    return (unsigned)ctl_api_count(probe, is_recalled(probe) ? "slowStatus" : "status");
+}
+
+enum url_response url_probe_response(const json_t *probe)
+{
+    const char *result = ctl_api_text(probe, "result");
+
+    if (streq(result, "served") || is_recalled(probe))
+        return url_probe_status(probe) >= 400 ? URL_NO_PAGE : URL_PAGE;
+    if (streq(result, "failed"))
+        return URL_FAILS;
+    if (streq(result, "open"))
+        return URL_OPEN;
+    return streq(result, "unknown") ? URL_UNKNOWN : URL_NOT_ASKED;
 }

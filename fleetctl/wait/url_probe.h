@@ -1,20 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lets the cluster request published URLs through a proxy. */
+/* Lets the cluster request published URLs through a proxy. A "probe" is a URLProbe of docs/api. */
 #pragma once
 
-#include "fleetctl/ctl.h"
-#include "units/time_to_serve.h"
+#include "fleetctl/wait/url_verdict.h"
 
-/* To be called before a unit changes. The cluster then knows that its site has served, even if no command has
- * probed it yet, as after an upgrade. */
+/* Requests each URL that a change of these units can affect, and keeps the probes in ctl->urls_before.
+ * Returns false if the leader cannot do that. */
+bool url_probe_before(struct ctl *ctl, const struct strlist *units);
+/* The same for the units that use the credential, or that are on these machines. */
+void url_probe_before_credential(struct ctl *ctl, const char *credential);
+void url_probe_before_drain(struct ctl *ctl, json_t *machine_ids);
+
+/* For a leader that cannot: it then knows that the unit's site has served, even if no command has probed it
+ * yet. */
 void url_probe_before_change(struct ctl *ctl, const char *unit);
 
-struct url_patience {
-    uint64_t deadline_ms;
-    struct time_to_serve time; /* The unit's. Some errors end the wait before the deadline. */
-};
+/* POST /urls. 'body' lacks only "waitMs". */
+int url_probe_many(struct ctl *ctl, json_t *body, uint64_t wait_ms, json_t **ret, struct err *err);
+/* POST /urls/UNIT, which older leaders have, too. */
+int url_probe_one(struct ctl *ctl, const char *unit, const char *url, uint64_t wait_ms, json_t **ret,
+                  struct err *err);
 
-/* Probes until the result is final, or the patience has ended; at least once. *ret is a URLProbe (docs/api).
- * -EINTR: interrupted. */
-int url_probe_until(struct ctl *ctl, const char *unit, const char *url, const struct url_patience *patience,
-                    json_t **ret, struct err *err);
+/* Both take NULL for a URL that was not requested. The status is 0 if it is not known. */
+enum url_response url_probe_response(const json_t *probe);
+unsigned url_probe_status(const json_t *probe);

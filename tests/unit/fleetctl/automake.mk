@@ -6,7 +6,8 @@ FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-compose-guards \
 	tests/unit/fleetctl/test-output \
 	tests/unit/fleetctl/test-setup-plan \
-	tests/unit/fleetctl/test-ssh
+	tests/unit/fleetctl/test-ssh \
+	tests/unit/fleetctl/test-url-verdict
 # They link the client, and nothing of fleetd.
 $(FLEETCTL_TESTS): private LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)
 $(FLEETCTL_TESTS): fleetctl/libfleetctl.a
