@@ -64,7 +64,7 @@ def apply(cluster: Cluster, name: str, arguments: str, *lines: str) -> subproces
     cluster.hosts[0].write(f"/root/{name}/{name}.service", "\n".join([
         "[Service]", f"ExecStart=/usr/bin/python3 -S /srv/server.py {arguments}", *lines, "[X-Fleet]", "Announce=8080",
         "DynamicPort=yes", f"Publish=http://{name}.test", "UpdateWatchSec=1", "UpdateOnFailure=rollback", ""]))
-    return cluster.ctl(cluster.hosts[0], "apply", f"/root/{name}", check=False, timeout=300)
+    return cluster.ctl(cluster.hosts[0], "apply", f"/root/{name}", check=False, timeout=400)
 
 
 def fetch(cluster: Cluster, *words: str) -> str:
@@ -145,6 +145,7 @@ def test_broken_releases_still_fail(cluster: Cluster) -> None:
     def check(name: str, arguments: str, reason: str, *lines: str) -> None:
         result = release(cluster, name, arguments, *lines)
         assert result.returncode == 1 and reason in result.stderr and "rolled back to revision 1" in result.stderr, result
+        assert fetch(cluster, f"-HHost: {name}.test", "http://127.0.0.1/text") == "old"
 
     begin(cluster)
     side_by_side(lambda: check("hangs", "0 1000 200", "gives no response"),

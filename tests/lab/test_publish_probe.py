@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import re
+
 from fleet import Cluster
 from lab import wait_until
 from publishing import PUBLISH
@@ -96,9 +98,12 @@ def test_published_means_a_response_with_its_protections(cluster: Cluster) -> No
         assert site.host.run(["curl", "-sw%{http_code}", "-o/dev/null", "--interface", "127.70.76.84", "-HHost: web.test",
                               f"http://127.0.0.1/{path}"]).stdout == code
     for _ in range(2):  # A repeated CI job fails again.
-        assert "no longer served" in apply(site, 1, "errors", allow)
+        said = apply(site, 1, "errors", allow)
+        assert "paused" in said and "http://web.test" in said and "responds with 500" in said, said
     said = apply(site, 1, "tls", allow)
-    site.ctl(*said.split("the cause: fleetctl ")[1].splitlines()[0].split())  # The advice passes over both broken releases.
+    advice = re.search(r"fleetctl (rollback .*)", said)
+    assert advice is not None, said
+    assert "Published http://web.test" in site.ctl(*advice[1].split())  # It passes over both broken releases.
     assert "removes the PublishAllow=" in apply(site, 0, "none")
 
     lost = cluster.hosts[2]
@@ -120,7 +125,8 @@ def test_a_renamed_unit_must_serve(cluster: Cluster) -> None:
         site.host.run(["sh", "-ec", f"cd /root/web; mv *.service {name}.service; sed -i 's/py .*/py {flaw}/' *.service"])
         return site.ctl("apply", "--prune", "/root/web", status=status)
 
-    assert "no longer served" in rename("second", "errors", 1)
+    said = rename("second", "errors", 1)
+    assert "http://web.test" in said and "responds with 500" in said, said
     assert "not serving" in rename("third", "localhost", 1)
     assert "Published" in rename("web", "none", 0)
     site.host.write("/run/maintenance", "")
