@@ -1333,6 +1333,45 @@ static void test_an_upgrade_forms_releases_of_earlier_revisions(void **state)
     check_store_14(check_formed_releases);
 }
 
+static void check_recorded_releases(const struct registry *registry)
+{
+    const struct registry_unit *web = registry_unit(registry, "web.service");
+    const struct release_list *list = releases_of(registry, web->name);
+    const struct registry_release *cart = release_list_find(list, 2);
+    _cleanup_(freep) char *text = describe_releases(registry, list);
+    _cleanup_(undo_done) struct undo undo = {0};
+
+    assert_int_equal(registry_level(registry), 15);
+    assert_string_equal(text, "1 unknown migrate=1 old=1 web=1 worker=1\n"
+                              "2 done migrate=2 web=2 old=0\n"
+                              "3 failed worker=2\n"
+                              "4 done web=3 worker=3\n"
+                              "5 done web=4 worker=4\n");
+    assert_string_equal(cart->user, "uid 0 on node1");
+    assert_string_equal(cart->login, "root");
+    assert_string_equal(cart->commit, "0123456789abcdef0123456789abcdef01234567");
+    assert_string_equal(cart->message, "cart");
+    assert_int_equal(release_undone_by(list, release_list_find(list, 4))->number, 5);
+    assert_int_equal(undo_choose(registry, list, 0, &undo, NULL), 0);
+    assert_int_equal(undo.undoes, 2);
+
+    assert_int_equal(registry_newest_revision(web)->url_stage, URLS_JUDGED);
+    assert_int_equal(registry_site(registry, web, web->requirements->publish.urls)->served, 1);
+    assert_int_equal(registry_site(registry, web, web->requirements->publish.urls)->pages, 1);
+}
+
+static void test_a_store_with_recorded_releases(void **state)
+{
+    struct offline_log log;
+    struct registry *restored = open_whole("store-15", "6db50b8aa5e5fce14b91c72db8d11e14", 0x40fc3973a5956501,
+                                           "b964a391166140af9b666139f037a47e", &log);
+
+    check_recorded_releases(log.registry);
+    check_recorded_releases(restored);
+    registry_free(restored);
+    offline_log_done(&log);
+}
+
 static void check_compose(const struct registry *registry)
 {
     const struct registry_unit *app = registry_unit(registry, "notes-app.service");
@@ -1405,6 +1444,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_an_outage_and_a_failover),
         cmocka_unit_test(test_a_store_with_an_application_that_was_released_three_times),
         cmocka_unit_test(test_an_upgrade_forms_releases_of_earlier_revisions),
+        cmocka_unit_test(test_a_store_with_recorded_releases),
         cmocka_unit_test(test_a_store_with_a_built_compose_application),
         cmocka_unit_test(test_a_store_with_a_releaser),
     };
