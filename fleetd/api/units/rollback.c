@@ -10,6 +10,7 @@
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/rules.h"
 #include "fleetd/scheduler/checks/checks.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/replicas.h"
 
@@ -98,6 +99,7 @@ static void describe_rest(const struct registry *registry, const struct registry
                           const struct strlist *rest, json_t *items, struct strlist *warnings)
 {
     _cleanup_(freep) char *application = api_record_application_name(registry, release),
+                          *argument = release_application_argument(registry, release),
                           *names = strlist_join(rest, ", ");
     struct strbuf text = {0};
 
@@ -111,7 +113,7 @@ static void describe_rest(const struct registry *registry, const struct registry
     }
     strbuf_addf(&text, "the rest of release %u of %s stays: %s", release->number, application, names);
     if (can_undo_rest(registry, release, rest))
-        strbuf_addf(&text, "; to undo all of it: fleetctl rollback %s/ --release=%u", application,
+        strbuf_addf(&text, "; to undo all of it: fleetctl rollback %s --release=%u", argument,
                     release->number - 1);
     strlist_take(warnings, strbuf_take(&text));
 }
@@ -131,7 +133,7 @@ json_t *api_rollback_rest(const struct api_request *request, const Fleet__Change
 
         if (name_set_has(&covered, entry->name))
             continue;
-        release = registry_release_rest(registry, registry_unit(registry, entry->name), &others);
+        release = registry_release_rest(registry, registry_unit(registry, entry->name), SIZE_MAX, &others);
         for (size_t i = 0; i < others.count; i++) {
             name_set_add(&covered, others.items[i]);
             if (!name_set_has(&named, others.items[i]) && api_sees(request, others.items[i]))

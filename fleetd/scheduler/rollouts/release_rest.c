@@ -70,13 +70,16 @@ void release_rest_find(const struct registry *registry, const struct registry_un
                        const struct strlist *group, struct release_rest *ret)
 {
     _cleanup_(strlist_done) struct strlist others = {0};
-    const struct registry_release *release = registry_release_rest(registry, failed, &others);
+    const bool is_compose = is_from_compose(failed);
+    /* Thousands of units of one directory may fail at once, and a reason names only a few. */
+    const size_t max = is_compose ? SIZE_MAX : group->count + NAMES_MAX + 1;
+    const struct registry_release *release = registry_release_rest(registry, failed, max, &others);
     _cleanup_(freep) char *image = NULL, *earlier_image = NULL;
 
     *ret = (struct release_rest){0};
     if (release == NULL)
         return;
-    image = is_from_compose(failed) ? image_of(failed, registry_wanted_content(failed)) : xstrdup("");
+    image = is_compose ? image_of(failed, registry_wanted_content(failed)) : xstrdup("");
     earlier_image = image_of(failed, registry_revision_before(failed)->content);
     ret->number = release->number;
     ret->returning = xcalloc(others.count, sizeof *ret->returning);
@@ -109,12 +112,12 @@ void release_rest_keep(struct release_rest *rest, size_t index)
             (rest->count - index) * sizeof *rest->returning);
 }
 
-static void add_name(struct strbuf *text, const char *name, size_t index, size_t count)
+static void add_name(struct strbuf *text, const char *name, size_t index)
 {
     if (index < NAMES_MAX)
         strbuf_addf(text, "%s%s", index > 0 ? ", " : "", name);
     else if (index == NAMES_MAX)
-        strbuf_addf(text, " and %zu more", count - NAMES_MAX);
+        strbuf_add(text, " and more");
 }
 
 void release_rest_describe(const struct release_rest *rest, struct strbuf *reason)
@@ -122,9 +125,9 @@ void release_rest_describe(const struct release_rest *rest, struct strbuf *reaso
     if (rest->count > 0)
         strbuf_add(reason, "; also rolling back, for the same image: ");
     for (size_t i = 0; i < rest->count; i++)
-        add_name(reason, rest->returning[i].name, i, rest->count);
+        add_name(reason, rest->returning[i].name, i);
     if (rest->staying.count > 0)
         strbuf_addf(reason, "; the rest of release %u stays: ", rest->number);
     for (size_t i = 0; i < rest->staying.count; i++)
-        add_name(reason, rest->staying.items[i], i, rest->staying.count);
+        add_name(reason, rest->staying.items[i], i);
 }

@@ -10,7 +10,7 @@ struct release_rest {
     unsigned number;             /* Of the release; 0: the record has none. */
     struct undo_unit *returning; /* They have the same image. */
     size_t count;
-    struct strlist staying;
+    struct strlist staying; /* It may lack those that release_rest_describe() would not name. */
 };
 
 /* 'failed' must have a revision to return to. 'group' has the units that go back in any case. */

@@ -91,7 +91,8 @@ const struct registry_revision *revision_last_alike(const struct registry_unit *
 }
 
 const struct registry_release *registry_release_rest(const struct registry *registry,
-                                                     const struct registry_unit *unit, struct strlist *rest)
+                                                     const struct registry_unit *unit, size_t max,
+                                                     struct strlist *rest)
 {
     const struct registry_revision *newest = registry_newest_revision(unit);
     const struct registry_release *release =
@@ -103,6 +104,8 @@ const struct registry_release *registry_release_rest(const struct registry *regi
         const struct registry_unit *other = registry_unit(registry, name_map_name(entry));
         const struct registry_revision *revision = release_revision(registry, release, entry);
 
+        if (rest->count >= max)
+            break;
         if (revision != NULL && other != unit &&
             revision_last_alike(other, revision) == registry_newest_revision(other))
             strlist_add(rest, other->name);

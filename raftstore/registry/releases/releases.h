@@ -75,6 +75,7 @@ const struct registry_revision *revision_last_alike(const struct registry_unit *
                                                     const struct registry_revision *revision);
 
 /* Returns the release that has brought the unit's newest file, or NULL. Adds the release's other units that
- * still have its files to 'rest'. */
+ * still have its files to 'rest', until that has 'max' items. */
 const struct registry_release *registry_release_rest(const struct registry *registry,
-                                                     const struct registry_unit *unit, struct strlist *rest);
+                                                     const struct registry_unit *unit, size_t max,
+                                                     struct strlist *rest);
