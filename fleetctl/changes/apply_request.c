@@ -362,7 +362,7 @@ static bool has_option(const struct apply_file *file, const char *name)
 }
 
 /* A URL may come from another service of the request, or from a pruned one. */
-static void probe_present_urls(const struct apply_files *files, struct ctl *ctl, const json_t *pruned)
+static void probe_for_older_leader(const struct apply_files *files, struct ctl *ctl, const json_t *pruned)
 {
     bool publishes = false;
 
@@ -375,6 +375,18 @@ static void probe_present_urls(const struct apply_files *files, struct ctl *ctl,
             url_probe_before_change(ctl, files->items[i].name);
     JSON_FOREACH (unit, pruned)
         url_probe_before_change(ctl, ctl_api_text(unit, "name"));
+}
+
+static void probe_present_urls(const struct apply_files *files, struct ctl *ctl, const json_t *pruned)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    for (size_t i = 0; i < files->count; i++)
+        strlist_add(&names, files->items[i].name);
+    JSON_FOREACH (unit, pruned)
+        strlist_add(&names, ctl_api_text(unit, "name"));
+    if (!url_probe_before(ctl, &names))
+        probe_for_older_leader(files, ctl, pruned);
 }
 
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err)
@@ -395,10 +407,10 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     if (r == 0 && !dry_run)
         r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count), tried,
                       pruned, err);
-    if (r == 0 && !dry_run)
-        probe_present_urls(files, ctl, pruned);
     if (r == 0)
         r = files_upload(&sent, dry_run, err);
+    if (r == 0 && !dry_run)
+        probe_present_urls(files, ctl, pruned);
     if (r == 0 && !dry_run)
         r = request->source->type->store(request->source, request, tried, err);
     if (r < 0)
