@@ -68,7 +68,7 @@ class Bench:
         self.fake.reset()
         for entry in os.listdir(self.folder):
             path = os.path.join(self.folder, entry)
-            if os.path.isdir(path):
+            if os.path.isdir(path) and not os.path.islink(path):
                 shutil.rmtree(path)
             elif path != self.socket:
                 os.unlink(path)
