@@ -349,16 +349,6 @@ char *service_spell_not_a_job(const struct notation *notation, const char *unit)
         (int)strcspn(unit, "@."), unit);
 }
 
-char *service_missing_need_text(const char *need, const char *searched)
-{
-    return service_spell_missing_need(NULL, need, searched);
-}
-
-char *service_not_a_job_text(const char *unit)
-{
-    return service_spell_not_a_job(NULL, unit);
-}
-
 /* ---- both ---- */
 
 void service_done(struct service_rules *service)

@@ -94,12 +94,8 @@ bool service_need_is_job(const char *word);
 void service_add_local_names(const struct service_rules *rules, const char *service, struct strlist *names);
 
 /* A warning that no 'searched' ("unit file") provides the service or job. The caller owns it. */
-char *service_missing_need_text(const char *need, const char *searched);
-/* The error for a Needs= with the name of a unit that is no job. The caller owns it. */
-char *service_not_a_job_text(const char *unit);
-
-/* The same two texts in a notation. */
 char *service_spell_missing_need(const struct notation *notation, const char *need, const char *searched);
+/* The error for a Needs= with the name of a unit that is no job. The caller owns it. */
 char *service_spell_not_a_job(const struct notation *notation, const char *unit);
 
 void service_done(struct service_rules *service);

@@ -153,9 +153,8 @@ static void read_site(struct draft *d, const struct name_map *labels, const stru
                          (int)strcspn(key, "."), key);
     }
     if (name_set_count(&logins) > 1)
-        route_refuse(
-            d, first->at,
-            "its site has several logins: write a `PublishPassword=` for each path, with its own users");
+        route_refuse(d, first->at,
+                     "its site has several logins: give each path its own users with `PublishPassword=`");
     if (!streq(site.matcher ?: "", site.denied ?: ""))
         route_refuse(d, first->at, "a matcher of Caddy has no equivalent, and may protect the site");
     if (!site.is_served && site.route.redirect == NULL)

@@ -33,6 +33,7 @@
 #include "fleetd/agent/ports/listener.h"
 #include "programs/health/probe.h"
 #include "programs/health/start_checks.h"
+#include "units/notation.h"
 
 /* Priorities for the journal (sd-daemon(3)). */
 #define ERROR   "<3>"
@@ -311,7 +312,8 @@ static int stop_checker(void)
 static int set_url(struct checker *c, const char *url, struct err *err)
 {
     const int r = health_target_expand(url, getenv, &c->url, err);
-    const char *problem = r == 0 ? health_target_parse(c->url, &c->target) : NULL;
+    _cleanup_(freep) char *problem =
+        r == 0 ? notation_text(NULL, health_target_parse(c->url, &c->target)) : NULL;
 
     return problem != NULL ? err_set(err, -EINVAL, "%s: %s", c->url, problem) : r;
 }

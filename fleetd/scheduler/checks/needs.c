@@ -116,7 +116,7 @@ static int check_job(const struct unit_changes *changes, const struct unit_chang
 {
     const struct unit_change *job = changes_find(changes, name);
     const enum job_state state = registry_job_state(changes->registry, name);
-    _cleanup_(freep) char *not_a_job = service_not_a_job_text(name);
+    _cleanup_(freep) char *not_a_job = service_spell_not_a_job(NULL, name);
 
     if (job != NULL ? !job->destroy && !change_requirements(job)->job.run_once : state == JOB_NOT_A_JOB)
         return err_set(err, -EINVAL, "%s", not_a_job);
@@ -194,7 +194,7 @@ static bool stays_announced(const struct unit_changes *changes, const char *serv
 
 static void warn_of_missing(struct unit_change *change, const char *need)
 {
-    _cleanup_(freep) char *text = service_missing_need_text(need, "stored unit and no unit file");
+    _cleanup_(freep) char *text = service_spell_missing_need(NULL, need, "stored unit and no unit file");
 
     change_warn(change, "%s", text);
 }
