@@ -403,15 +403,17 @@ static void test_verdicts(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         _cleanup_(registry_freep) struct registry *registry = tell(cases[i][0]);
         const struct release_list *list = registry_releases(registry, SHOP_ID);
-        _cleanup_(strbuf_done) struct strbuf text = {0};
+        _cleanup_(freep) char *verdicts = NULL;
+        struct strbuf text = {0};
 
         for (const struct registry_release *at = list->items; at < list->items + list->count; at++) {
             strbuf_addf(&text, " %s", release_verdict_to_string(release_judge(registry, at).verdict));
             if (release_undone_by(list, at) != NULL)
                 strbuf_addf(&text, "<%u", release_undone_by(list, at)->number);
         }
-        if (!streq(text.text + 1, cases[i][1]))
-            fail_msg("%s:%s", cases[i][0], text.text);
+        verdicts = strbuf_take(&text);
+        if (!streq(verdicts + 1, cases[i][1]))
+            fail_msg("%s:%s", cases[i][0], verdicts);
     }
 }
 
