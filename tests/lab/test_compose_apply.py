@@ -107,7 +107,7 @@ def test_no_edit_loses_data_without_the_users_word(cluster: Cluster) -> None:
     services["db"]["volumes"][0] = "other:/data"
     project.apply("--force", starts="db")
     assert project.containers()["db"].markers != first["db"].markers
-    project.run("fleetctl rollback edits-db")
+    project.run("fleetctl rollback --force edits-db")
     wait_recorded(cluster, "systemd-edits-data")
     project.run(APPLY, 1, "name: systemd-edits-data")
     project.file["volumes"]["other"] = {"name": "systemd-edits-data"}

@@ -66,16 +66,22 @@ static const struct registry_revision *find_usable(const struct registry_unit *u
     return has_failed ? NULL : first;
 }
 
-/* 'previous' if it is usable, or else the last healthy revision before it; NULL: there is none. */
+/* 'previous' if it is usable, or else the last healthy revision before it; NULL: the history lacks that. A
+ * gap may have had a healthy one, unless no later revision was healthy at all. */
 static const struct registry_revision *find_way_back(const struct registry_unit *unit,
                                                      const struct registry_revision *previous)
 {
     const struct registry_revision *usable = find_usable(unit, previous);
+    bool has_gap = false;
 
-    for (size_t i = (size_t)(previous - unit->revisions); usable == NULL && i-- > 0;)
-        if (unit->revisions[i].healthy)
-            usable = &unit->revisions[i];
-    return usable;
+    if (usable != NULL)
+        return usable;
+    for (const struct registry_revision *at = previous; at > unit->revisions; at--) {
+        has_gap = has_gap || at[-1].number + 1 != at->number;
+        if (at[-1].healthy)
+            return has_gap && &at[-1] != registry_last_healthy(unit) ? NULL : &at[-1];
+    }
+    return NULL;
 }
 
 /* A service that a timer or a socket starts is only loaded, so another unit file does not run it. */
@@ -248,11 +254,10 @@ int undo_check(const struct registry *registry, const struct release_list *list,
                            "apply the earlier files instead",
                            choice->name, choice->previous, choice->release);
         if (choice->fate == UNDO_ALL_FAILED)
-            return err_set(
-                err, -ESTALE,
-                "unit %s had revision %u before release %u, and neither that nor an earlier one in "
-                "its history was healthy: apply files that work instead",
-                choice->name, choice->previous, choice->release);
+            return err_set(err, -ESTALE,
+                           "unit %s had revision %u before release %u, which was never healthy, and its "
+                           "history lacks the last healthy one before that: apply files that work instead",
+                           choice->name, choice->previous, choice->release);
         if (skips_wanted_release(registry, list, undo, choice))
             return err_set(err, -ESTALE,
                            "revision %u of unit %s, which came with release %u, was never healthy: choose "

@@ -16,7 +16,7 @@ enum undo_fate {
     UNDO_UNCHANGED,   /* It has the unit file to which it would return. */
     /* The rollback is refused: */
     UNDO_FORGOTTEN,  /* Its history lacks the revision before the release. */
-    UNDO_ALL_FAILED, /* That revision has failed, and no earlier one was healthy. */
+    UNDO_ALL_FAILED, /* That revision has failed, and the history lacks the healthy one before it. */
 };
 
 struct undo_unit {

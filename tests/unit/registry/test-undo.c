@@ -338,7 +338,7 @@ static const struct {
     {"apply a1; begin a2; begin a3; fail a; apply a4", 0, "to 3: a1!"},
     {"apply a1; begin a2; apply a3; begin a2; fail a; apply a4", 2, "which came with release 2, was never healthy"},
     {"apply a1; begin a2; apply a3; apply a2; restart a; fail a; apply a4", 2, "to 2: a2"},
-    {"begin a1; fail a; apply a2", 0, "neither that nor an earlier one in its history was healthy"},
+    {"begin a1; fail a; apply a2", 0, "its history lacks the last healthy one before that"},
     /* What stays. */
     {"apply a1 j1 t1; apply a2 j2 t2", 0, "to 1: a1 j:job t1"},
     {"apply a1 b1; apply a2 c1 -b", 0, "to 1: a1 c:added b:removed"},
