@@ -5,50 +5,17 @@
 
 #include "fleetctl/client/api.h"
 #include "fleetctl/quadlet/compose_record.h"
-
-/* Another major version of these cannot read the data, or changes it so that the old one cannot. */
-#define DATABASES                                                                               \
-    "postgres postgresql postgis pgvector timescaledb* mysql* mariadb percona* mongo mongodb* " \
-    "elasticsearch opensearch influxdb rabbitmq"
-
-bool programs_names_data(struct project *p, const char *name)
-{
-    return matches_any(project_lower(p, name),
-                       "*data *data?dir* *datadir *data?path *dbpath *db?path --dir -d");
-}
-
-/* "postgres:17" for docker.io/library/postgres:17.2-alpine. A tag such as 0.8-pg17 has the version behind
- * "pg". An image without a version keeps its tag and digest, because any other one may be newer. */
-static const char *major_version(struct project *p, const char *image)
-{
-    const char *repository = project_keep(p, quadlet_repository(image)), *tag = image + strlen(repository);
-    size_t size;
-
-    tag = tag[0] != ':' ? "" : strstr(tag, "pg") != NULL ? strstr(tag, "pg") + strlen("pg") : tag + 1;
-    size = strspn(tag, DIGITS);
-    if (size == 0)
-        return project_strip(p, "", basename(image), ":latest");
-    if (tag[size] == '.' && matches_any(basename(repository), "mysql* mariadb percona* mongo*"))
-        size += 1 + strspn(tag + size + 1, DIGITS); /* Their major versions have two numbers. */
-    return project_text(p, "%s:%.*s", basename(repository), (int)size, tag);
-}
-
-bool programs_is_database(const char *program)
-{
-    _cleanup_(freep) char *repository = quadlet_repository(program);
-
-    return matches_any(repository, DATABASES);
-}
+#include "units/quadlet/databases.h"
 
 /* 'version' may be that of a package, such as 1:11.4.2+maria. The first database of an image counts. */
 static void record_database(struct project *p, struct unit_file *unit, const char *name, const char *version)
 {
     name = project_label(p, strcasecmp(name, "pg") == 0 ? "postgres" : name);
     version = strchr(version, ':') != NULL ? strchr(version, ':') + 1 : version;
-    if (programs_is_database(name) && strspn(version, DIGITS) > 0 && !record_has(unit, RECORD_DATABASE, NULL))
-        record_add(
-            unit, RECORD_DATABASE,
-            major_version(p, project_text(p, "%s:%.*s", name, (int)strspn(version, DIGITS "."), version)));
+    if (quadlet_is_database(name) && strspn(version, DIGITS) > 0 && !record_has(unit, RECORD_DATABASE, NULL))
+        record_add(unit, RECORD_DATABASE,
+                   project_keep(p, quadlet_major_version(project_text(
+                                       p, "%s:%.*s", name, (int)strspn(version, DIGITS "."), version))));
 }
 
 void programs_record_image(struct project *p, const json_t *settings, struct unit_file *unit)
@@ -65,7 +32,7 @@ void programs_record_image(struct project *p, const json_t *settings, struct uni
         if (value != NULL && matches_any(name, "*_VERSION *_MAJOR") &&
             (has_pgdata || !str_has_prefix(name, "PG_")))
             record_database(p, unit, project_strip(p, "", name, strrchr(name, '_')), value);
-        else if (value != NULL && value[0] == '/' && programs_names_data(p, name) &&
+        else if (value != NULL && value[0] == '/' && quadlet_names_data(name) &&
                  text[strspn(text, WORD_CHARACTERS "=/.-")] == '\0')
             record_add(unit, RECORD_DATA_PATH, text);
     }
@@ -73,13 +40,4 @@ void programs_record_image(struct project *p, const json_t *settings, struct uni
                     ctl_api_text(labels, "org.opencontainers.image.version"));
     record_database(p, unit, ctl_api_text(labels, "org.label-schema.name"),
                     ctl_api_text(labels, "org.label-schema.version"));
-}
-
-const char *programs_of_unit(struct project *p, const struct compose_unit *unit)
-{
-    if (quadlet_pulls(unit->rules->quadlet))
-        return major_version(p, unit->rules->quadlet->image);
-    return record_has(unit->file, RECORD_DATABASE, NULL)
-               ? unit_file_last(unit->file, XFLEET_SECTION, RECORD_DATABASE)
-               : "the built image";
 }

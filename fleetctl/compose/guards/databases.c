@@ -3,29 +3,26 @@
 #include <config.h>
 
 #include "fleetctl/compose/guards/guard.h"
-#include "fleetctl/compose/programs.h"
 
 static void check_version(struct guard *g, const struct compose_unit *old, const struct compose_unit *new)
 {
-    const char *before = programs_of_unit(g->texts, old), *after = programs_of_unit(g->texts, new);
+    const struct container_file before = guard_container(old), after = guard_container(new);
     /* An import may have saved the same database as an archive, which has no record. */
-    const bool becomes_database = programs_is_database(after) && !edit_takes_over(g->edit);
+    char *loss = data_change_converts(&before, &after, !edit_takes_over(g->edit));
 
-    if (!streq(before, after) && (programs_is_database(before) || becomes_database))
-        guard_object_to_loss(
-            g, new,
-            guard_text(g, "%s has written its data, which %s may not read, or may convert", before, after),
-            "keep that image until you have a dump");
+    if (loss != NULL)
+        guard_object_to_loss(g, new, project_keep(g->texts, loss), "keep that image until you have a dump");
 }
 
 static void check_host_name(struct guard *g, const struct compose_unit *old, const struct compose_unit *new)
 {
-    const char *host = unit_file_last(old->file, "Container", "HostName");
+    const struct container_file before = guard_container(old), after = guard_container(new);
+    char *loss = data_change_renames_host(&before, &after);
 
-    if (str_has_prefix(programs_of_unit(g->texts, old), "rabbitmq") && host[0] != '\0' &&
-        !streq(host, unit_file_last(new->file, "Container", "HostName")))
-        guard_object_to_loss(g, new, "RabbitMQ finds its data by its host name, which changes",
-                             guard_text(g, "add \"hostname: %s\"", host));
+    if (loss != NULL)
+        guard_object_to_loss(
+            g, new, project_keep(g->texts, loss),
+            guard_text(g, "add \"hostname: %s\"", unit_file_last(old->file, "Container", "HostName")));
 }
 
 void guard_databases(struct guard *g)

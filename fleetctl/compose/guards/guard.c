@@ -3,9 +3,6 @@
 
 #include "fleetctl/compose/guards/guard.h"
 
-#include "fleetctl/convert/mounts.h"
-#include "units/quadlet/rules.h"
-
 /* ---- findings ---- */
 
 void guard_add(struct guard *g, struct finding finding)
@@ -61,9 +58,9 @@ bool guard_changes_container_with_data(const struct compose_unit *old)
     return guard_changes_keeper(old) && old->rules->quadlet != NULL;
 }
 
-const char *guard_plain_path(struct guard *g, const char *path)
+struct container_file guard_container(const struct compose_unit *unit)
 {
-    return mounts_clean_path(g->texts, path, "..") + strlen(".");
+    return (struct container_file){unit->file, unit->rules->quadlet};
 }
 
 bool guard_is_within(const char *path, const char *directory)
@@ -71,15 +68,7 @@ bool guard_is_within(const char *path, const char *directory)
     return streq(path, directory) || is_below(path, directory);
 }
 
-/* A path may lead into a volume. */
 const char *guard_place_of(struct guard *g, const struct quadlet_mount *mount)
 {
-    const char *path = guard_plain_path(g, mount->source);
-    _cleanup_(freep) char *data =
-        mount->volume != NULL ? xasprintf(QUADLET_VOLUME_PREFIX "%s", mount->volume) : state_data_at(path);
-
-    if (!str_has_prefix(data ?: "", QUADLET_VOLUME_PREFIX))
-        return path;
-    return guard_text(g, "%s%s", project_keep(g->texts, state_describe_data(data)),
-                      project_strip(g->texts, "/_data", strstr(path, "/_data/") ?: "", ""));
+    return project_keep(g->texts, quadlet_mount_place(mount));
 }

@@ -6,6 +6,7 @@
 #include "fleetctl/compose/edit.h"
 #include "fleetctl/compose/notation.h"
 #include "fleetctl/convert/project.h"
+#include "units/quadlet/data_change.h"
 
 /* One guard at work. */
 struct guard {
@@ -39,8 +40,9 @@ bool guard_changes_keeper(const struct compose_unit *old);
 /* The same for a container. */
 bool guard_changes_container_with_data(const struct compose_unit *old);
 
-/* An absolute path without ".", ".." and doubled slashes. */
-const char *guard_plain_path(struct guard *g, const char *path);
+/* The unit must be a container. */
+struct container_file guard_container(const struct compose_unit *unit);
+
 bool guard_is_within(const char *path, const char *directory);
 
 /* The place of a mount's data: a path of the host, or "the volume NAME", perhaps with a path in it. */
