@@ -235,7 +235,7 @@ def test_a_renamed_file_and_an_earlier_directory_arrive(cluster: Cluster) -> Non
         release(cluster)
         wait_until(lambda: get(cluster, "moves")[-1], 60, "the end", accept=lambda move: move["phase"] == "done")
         assert first_copy.read() == expected and sh(target, "ls /var/lib/new/log") == "2\n"
-    ctl(cluster, "rollback", DB)
+    ctl(cluster, "rollback", "--force", DB)
     assert settle(cluster) is target
 
 

@@ -48,15 +48,29 @@ static bool follows_image(const struct registry_unit *unit, const char *image)
     return unit_file_is_from_compose(file) && unit_file_get(file, XFLEET_SECTION, "UpdateOnFailure") == NULL;
 }
 
+/* Whether the revision only restarts the unit, or is this user's release of another image. */
+static bool is_step_of_images(const struct registry_unit *unit, const struct registry_revision *revision,
+                              const char *user)
+{
+    _cleanup_(freep) char *image = image_of(unit, revision->content);
+
+    if (revision[-1].number + 1 != revision->number)
+        return false;
+    if (revision[-1].content == revision->content)
+        return true;
+    return streq(revision->user, user) && !has_image(unit, revision[-1].content, image);
+}
+
 /* The failed unit returns to its last healthy revision, which may be several releases ago. The other unit
- * then goes as far back, if it was healthy with that image. */
-static void follow_further(const struct registry_unit *unit, const char *image, struct undo_unit *choice)
+ * then goes as far back, if it was healthy with that image, and loses no edit and no other user's release. */
+static void follow_further(const struct registry_unit *unit, const char *image, const char *user,
+                           struct undo_unit *choice)
 {
     const struct registry_revision *to = registry_revision(unit, choice->to);
 
     if (has_image(unit, to->content, image))
         return;
-    while (to > unit->revisions) {
+    while (to > unit->revisions && is_step_of_images(unit, to, user)) {
         to--;
         if (to->healthy && to->content != registry_wanted_content(unit) &&
             has_image(unit, to->content, image)) {
@@ -93,7 +107,7 @@ void release_rest_find(const struct registry *registry, const struct registry_un
             strlist_add(&ret->staying, unit->name);
             continue;
         }
-        follow_further(unit, earlier_image, &choice);
+        follow_further(unit, earlier_image, release->user, &choice);
         ret->returning[ret->count++] = choice;
     }
 }

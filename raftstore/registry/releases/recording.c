@@ -27,21 +27,16 @@ struct origin {
 
 /* ---- while a command is applied ---- */
 
-/* A second change of a unit in one release keeps the revision before the first. */
-static void merge(struct release_unit *entry, bool is_first, struct release_unit change)
-{
-    entry->revision = change.revision;
-    if (is_first || change.previous == 0)
-        entry->previous = change.previous;
-}
-
+/* A second change of a unit in one command keeps the revision before the first. */
 static struct changed_unit *note_change(struct registry *registry, const char *name,
                                         struct release_unit change)
 {
     const bool is_first = name_map_get(&registry->releases.changed, name) == NULL;
     struct changed_unit *changed = NAME_MAP_ENSURE(&registry->releases.changed, name, struct changed_unit);
 
-    merge(&changed->entry, is_first, change);
+    changed->entry.revision = change.revision;
+    if (is_first || change.previous == 0)
+        changed->entry.previous = change.previous;
     return changed;
 }
 
@@ -143,8 +138,15 @@ static bool continues(const struct registry *registry, const struct registry_rel
         return false;
     if (name_map_count(&release->units) >= level_units_max(registry->level))
         return false;
-    return origin->note.source_id[0] != '\0' && streq(origin->note.source_id, release->source_id) &&
-           streq(origin->user, release->user);
+    if (origin->note.source_id[0] == '\0' || !streq(origin->note.source_id, release->source_id))
+        return false;
+    if (!streq(origin->user, release->user) || !streq(origin->note.tag, release->tag))
+        return false;
+    /* One command changes a unit once. Otherwise a client could hide a release in an earlier one. */
+    NAME_MAP_FOREACH (struct changed_unit, changed, &registry->releases.changed)
+        if (name_map_get(&release->units, name_map_name(changed)) != NULL)
+            return false;
+    return true;
 }
 
 static struct registry_release *open_release(struct registry *registry, const Fleet__Command *command,
@@ -197,15 +199,13 @@ static void record_change(struct registry *registry, const Fleet__Command *comma
         unit != NULL ? (struct registry_revision *)registry_revision(unit, changed->entry.revision) : NULL;
     struct registry_release *release;
     uint64_t set = revision != NULL ? unit->set : 0;
-    bool is_first;
 
     if (changed->entry.revision == 0)
         set = present_set(registry, changed->former_set);
     if (set == 0)
         return;
     release = open_release(registry, command, set, opened);
-    is_first = name_map_get(&release->units, name) == NULL;
-    merge(NAME_MAP_ENSURE(&release->units, name, struct release_unit), is_first, changed->entry);
+    *NAME_MAP_ENSURE(&release->units, name, struct release_unit) = changed->entry;
     if (revision != NULL)
         revision->release_id = release->id;
 }

@@ -300,7 +300,7 @@ static const struct {
     {"apply a1; restart a; done a; apply a2", 0, "to 1: a1"},
     {"apply a1 b1; begin a2 b2; fail a", 0, "to 1: a1 b1"},
     {"apply a1 b1; part a2; part b2", 0, "to 1: a1 b1"},
-    {"apply a1; part a2; part a3", 0, "to 1: a1"},
+    {"apply a1; part a2; part a3", 0, "to 2: a2"},
     {"apply a1 b1; part a2; other b2", 0, "to 2: b1"},
     {"apply a1 b1 c1; part a2; apply c2; part b2", 0, "to 3: b1"},
     /* Further back. */

@@ -129,11 +129,26 @@ static void a_service_returns_as_far_as_the_failed_one(void **state)
     world_done(&w);
 }
 
+static void a_service_keeps_an_edit_from_before_the_release(void **state)
+{
+    struct world w;
+
+    begin(&w, APP("shop:1") COMPOSE, WORK("shop:1", "") COMPOSE);
+    release(&w, APP("shop:2") COMPOSE, WORK("shop:2", "") COMPOSE);
+    release(&w, APP("shop:2") COMPOSE, WORK("shop:2", "ReadOnly=yes") COMPOSE);
+    release(&w, APP("shop:3") COMPOSE, WORK("shop:3", "ReadOnly=yes") COMPOSE);
+    both_start(&w);
+    app_fails(&w);
+    assert_string_equal(worker_file(&w), WORK("shop:2", "ReadOnly=yes") COMPOSE);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_compose_services_with_the_same_image_return),
         cmocka_unit_test(a_service_returns_as_far_as_the_failed_one),
+        cmocka_unit_test(a_service_keeps_an_edit_from_before_the_release),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
