@@ -10,14 +10,16 @@
 #include "base/cleanup.h"
 #include "fleetctl/output/listing.h"
 
-#define LEVEL_RECORD 15
+#define LEVEL_RECORD     15
+#define STATUS_FORBIDDEN 403u
 
 int record_exists(struct ctl *ctl, bool *ret, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *level = NULL;
     const int r = ctl_read(ctl, "level", &level, err);
 
-    if (r < 0 && r != -ENOENT) /* The oldest leaders have no levels. */
+    /* The oldest leaders have no levels, and those of 3.2 do not tell them to a releaser. */
+    if (r < 0 && r != -ENOENT && ctl_api_status(ctl->api) != STATUS_FORBIDDEN)
         return r;
     *err = (struct err){0};
     *ret = ctl_api_number(level, "level") >= LEVEL_RECORD;

@@ -264,6 +264,14 @@ def test_what_the_arguments_of_rollback_mean(b: Bench) -> None:
         assert ("goes back by its own history" in said[2]) == (level == 14 and args == ["shop/"]), said
 
 
+def test_a_releaser_rolls_back_where_it_may_not_ask_for_the_level(b: Bench) -> None:
+    has_shop(b)
+    first(b, "GET", "/level", status=403, message="not for a releaser")
+    b.expect(["rollback", "--dry-run", WEB], 1, "", [TOO_OLD])
+    b.expect(["rollback", WEB], 0, [f"Rolled back {WEB}"], "")
+    assert [body["units"] for _, body in changes(b)] == [[WEB]], b.fake.log
+
+
 def test_a_refused_rollback_changes_nothing(b: Bench) -> None:
     for level, args, code, text in (
             (14, ["--dry-run", "shop/"], 1, TOO_OLD), (14, ["--dry-run", WEB], 1, TOO_OLD),
@@ -299,6 +307,11 @@ def test_a_rollback_with_nothing_to_do_says_so(b: Bench) -> None:
         said = b.expect(["rollback", "-o", "json", "shop/"], code, None, ["WARNING: shop/ is not changed: the reason\n"])
         report = json.loads(said[1])
         assert report["changed"] is False and report["applications"][0]["result"] == result and changes(b) == [], report
+
+
+def test_older_abbreviations_keep_their_meaning(b: Bench) -> None:
+    for word, verb in (("list-re", "list-reboots"), ("list-rel", "list-releases")):
+        b.expect(["help", word], 0, [f"fleetctl {verb} "], "")
 
 
 def test_the_json_of_rollback_always_has_the_same_keys(b: Bench) -> None:
