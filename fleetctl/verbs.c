@@ -337,7 +337,7 @@ const struct verb verbs[] = {
     {"revoke-client-cert", VERBS_CLUSTER, "NAME|SERIAL...", "Revoke client certificates",
      "A NAME revokes all certificates with that name.", 1, ANY, "No certificates given", "",
      .run = verb_revoke_client_cert},
-    {"rollback", VERBS_UPDATES, "UNIT|PATTERN...", "Undo a release, or roll units back",
+    {"rollback", VERBS_UPDATES, "APP/|UNIT|PATTERN...", "Undo a release, or roll units back",
      "For an application, such as shop/, undoes its newest release, and changes no other unit. A second "
      "rollback goes "
      "further back. Jobs do not run again, and data stays as it is. \"list-releases\" lists the releases. "

@@ -45,6 +45,10 @@ _fleetctl_units() {
     _fleetctl_names list-unit-files --fields=unit | _fleetctl_match "$@"
 }
 
+_fleetctl_applications() {
+    _fleetctl_names list-applications --fields=name | sed 's|$|/|' | _fleetctl_match "$@"
+}
+
 _fleetctl_machines() {
     _fleetctl_names list-machines --full --fields=machine,hostname | _fleetctl_match "$@"
 }
@@ -103,6 +107,8 @@ _fleetctl() {
     else
         arguments=$(_fleetctl_arguments "$command")
         [[ $arguments == *UNIT* ]] && mapfile -t COMPREPLY < <(_fleetctl_units "$cur")
+        [[ $arguments == *APP/* ]] &&
+            mapfile -t -O "${#COMPREPLY[@]}" COMPREPLY < <(_fleetctl_applications "$cur")
         [[ $arguments == *MACHINE* ]] &&
             mapfile -t -O "${#COMPREPLY[@]}" COMPREPLY < <(_fleetctl_machines "$cur")
         if [[ $arguments == *NAME=VALUE* ]]; then

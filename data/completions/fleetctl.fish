@@ -43,6 +43,11 @@ function __fleetctl_units
         string replace -r '\t+' '\t' | __fleetctl_names
 end
 
+function __fleetctl_applications
+    fleetctl --request-timeout=2 list-applications --no-legend --fields=name 2>/dev/null |
+        __fleetctl_names | string replace -r '$' /
+end
+
 function __fleetctl_machines
     for line in (fleetctl --request-timeout=2 list-machines --no-legend --full --fields=machine,hostname 2>/dev/null)
         set -l words (string split -n \t -- $line)
@@ -102,6 +107,7 @@ complete -c fleetctl -n 'contains -- help (__fleetctl_command)' -a '(__fleetctl_
 complete -c fleetctl -n 'string match -q -- "-*" (commandline -ct)' -a '(__fleetctl_options)'
 complete -c fleetctl -n 'string match -q -- "--*=*" (commandline -ct)' -a '(__fleetctl_value)'
 complete -c fleetctl -n '__fleetctl_takes UNIT' -a '(__fleetctl_units)'
+complete -c fleetctl -n '__fleetctl_takes APP/' -a '(__fleetctl_applications)'
 complete -c fleetctl -n '__fleetctl_takes MACHINE' -a '(__fleetctl_machines)'
 complete -c fleetctl -n '__fleetctl_takes NAME=VALUE' -a '(__fleetctl_settings)'
 complete -c fleetctl -n 'string match -q -- "-u" (commandline -opc)[-1]' -a '(__fleetctl_units)'

@@ -31,6 +31,9 @@ CASES = [
     ("list-u", ["list-unit-files", "list-units"]),
     ("stop ", ["db.service", "web@1.service"]),
     ("stop d", ["db.service"]),
+    ("rollback ", ["db.service", "shop/", "web@1.service"]),
+    ("rollback --rel", ["--release="]),
+    ("list-releases s", ["shop/"]),
     ("cat web@", ["1.service"]),
     ("is-active d", ["db.service"]),
     ("ssh n", ["node1", "node2"]),
@@ -72,6 +75,7 @@ HOSTILE = ["$(touch${IFS}ran)", "`touch${IFS}ran`", "x$(touch ran)", ";touch ran
 def environment(b: Bench) -> dict[str, str]:
     b.fake.add("web@1.service", SERVICE)
     b.fake.add("db.service", SERVICE + "[X-Fleet]\nLabels=tier=back app=shop odd=$(touch${IFS}ran)\n")
+    b.fake.on("GET", "/applications", json={"applications": [{"name": "shop"}]})
     b.file("files/a.service", SERVICE)
     os.mkdir(os.path.join(b.folder, "bin"))
     os.symlink(b.program, os.path.join(b.folder, "bin", "fleetctl"))
@@ -112,7 +116,7 @@ def hostile(b: Bench) -> dict[str, str]:
     b.file("names", "".join(name + "\n" for name in HOSTILE) + "good\\x2dname\nfine\n")
     b.file("hostile/fleetctl", f"""#!/bin/sh
 case "$*" in
-*list-*) cat '{b.folder}/names' ;;
+*list-*--fields*) cat '{b.folder}/names' ;;
 *) exec '{b.program}' "$@" ;;
 esac
 """)
@@ -158,7 +162,7 @@ def test_fish_completion(b: Bench) -> None:
                           ("list-units --output=js", ["--output=json", "--output=json-pretty"]),
                           ("help ver", ["verify", "version"]), ("list-units --no-l", ["--no-legend"]),
                           ("verify files/", ["files/a.service"]), ("stop --label=t", ["--label=tier=back"]),
-                          ("set vot", ["voters="])):
+                          ("set vot", ["voters="]), ("list-releases ", ["shop/"])):
         p = subprocess.run(["fish", "--no-config", "-c", 'source $argv[1]; complete -C "fleetctl $argv[2]"',
                             os.path.join(COMPLETIONS, "fleetctl.fish"), typed], cwd=b.folder, env=env,
                            capture_output=True, text=True, timeout=60)
@@ -170,7 +174,7 @@ def test_fish_runs_no_name_of_the_cluster(b: Bench) -> None:
     if shutil.which("fish") is None:
         raise Skip("fish is not installed")
     env = hostile(b)
-    for typed in ("stop ", "ssh ", "drain ", "ssh --machine=", "ssh --unit=", "set "):
+    for typed in ("stop ", "ssh ", "drain ", "ssh --machine=", "ssh --unit=", "set ", "list-releases "):
         p = subprocess.run(["fish", "--no-config", "-c", 'source $argv[1]; complete -C "fleetctl $argv[2]"',
                             os.path.join(COMPLETIONS, "fleetctl.fish"), typed], cwd=b.folder, env=env,
                            capture_output=True, text=True, timeout=60)
@@ -184,7 +188,7 @@ def test_zsh_runs_no_name_of_the_cluster(b: Bench) -> None:
     if shutil.which("zsh") is None:
         raise Skip("zsh is not installed")
     env = hostile(b)
-    for names in ("units", "machines", "settings"):
+    for names in ("units", "applications", "machines", "settings"):
         p = subprocess.run(["zsh", "-f", "-c", 'compadd() { print -l ${(P)@[-1]}; }; eval "$(sed "\\$d" $1)"; '
                             '_fleetctl_$2', "zsh", os.path.join(COMPLETIONS, "_fleetctl"), names], cwd=b.folder, env=env,
                            capture_output=True, text=True, timeout=60)
