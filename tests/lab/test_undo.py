@@ -128,6 +128,10 @@ def test_the_advice_after_a_failed_release_undoes_all_of_it(cluster: Cluster) ->
     said = cluster.ctl(host, "apply", "/root/shop", check=False)
     assert said.returncode == 1 and "To undo:     fleetctl rollback shop/\n" in said.stderr, said
     wait_advice(cluster, "fleetctl rollback shop/")
+    host.write("/root/other/shop/namesake.service", "[Service]\nExecStart=/bin/sleep inf\n")
+    cluster.ctl(host, "apply", "/root/other/shop")
+    wait_advice(cluster, f"fleetctl rollback {releases(cluster, '/root/shop/')[0]['application']}/")
+    cluster.ctl(host, "destroy", "namesake")
     write_version(host, "db", 2)
     cluster.ctl(host, "apply", "/root/shop", check=False)
     wait_advice(cluster, "fleetctl rollback web.service")  # The newest release is now the database's.

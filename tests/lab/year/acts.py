@@ -147,10 +147,15 @@ def release(judge: Judge, site: str) -> None:
 
 @act(SITES)
 def rollback(judge: Judge, site: str) -> None:
-    judge.run(judge.site.prepare_release(site, judge.site.build(site)))
-    judge.run(f"fleetctl rollback {'blog-web@' if site == 'blog' else f'{site}/'}")
-    require_version(judge, site)
-    revert(judge, site)
+    """The blog's database has an older change, which must stay. Its restart would cost requests."""
+    earlier = {"blog-db.service.d/cache.conf": "[Service]\nEnvironment=CACHE=1G\n"}
+    with blog_with(judge, earlier) if site == "blog" else nullcontext():
+        judge.run(judge.site.prepare_release(site, judge.site.build(site)))
+        judge.run(f"fleetctl rollback {site}/")
+        require_version(judge, site)
+        newest, undone = judge.site.listed(f"list-releases {site}/")[:2]
+        judge.require(2, newest["verdict"] == "done" and undone["undoneBy"] == newest["number"], "the record lacks the rollback")
+        revert(judge, site)
 
 
 @act(SITES, ["crash", "never-listens", "wrong-port", "unhealthy"], seeds="1223")
