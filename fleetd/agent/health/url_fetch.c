@@ -45,7 +45,6 @@ static int connect_from_and_to(const char *address, unsigned port)
 {
     _cleanup_(closep) int fd = -1;
     union endpoint own = {0};
-    int ret;
 
     if (uv_ip4_addr(address, 0, &own.v4) != 0 && uv_ip6_addr(address, 0, &own.v6) != 0)
         return -EADDRNOTAVAIL;
@@ -55,9 +54,7 @@ static int connect_from_and_to(const char *address, unsigned port)
     own.v4.sin_port = htons((uint16_t)port);
     if (connect(fd, &own.any, sizeof own) < 0 && errno != EINPROGRESS)
         return -errno;
-    ret = fd;
-    fd = -1;
-    return ret;
+    return TAKE_FD(fd);
 }
 
 int url_fetch_connect(const char *address, unsigned port)
