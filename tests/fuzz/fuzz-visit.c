@@ -40,7 +40,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     visit_add_route(&visit, true, "shop.test", "/", 80);
     visit_add_route(&visit, false, "*.shop.test", "/api", 81);
     strlist_take(&visit.foreign, visit_place("shop.test", "/auth"));
-    strlist_add(&visit.protected_paths, "/admin");
     visit_begin(&visit, 0);
     for (unsigned count = 0; step == VISIT_FOLLOWS; count++) {
         _cleanup_(freep) char *text = xstrndup((const char *)data + at, MIN(size - at, VISIT_HEAD_MAX));

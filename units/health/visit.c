@@ -63,9 +63,6 @@ void visit_add_unit(struct visit *visit, const struct requirements *requirements
         visit_add_route(visit, url->is_https, url->name, url->path,
                         published_url_port(url, &requirements->service));
     }
-    for (size_t i = 0; i < rules->guard_count; i++)
-        if (rules->guards[i].kind == PROXY_RULE_PASSWORD)
-            strlist_add(&visit->protected_paths, rules->guards[i].path);
 }
 
 void visit_begin(struct visit *visit, size_t route)
@@ -84,7 +81,6 @@ void visit_done(struct visit *visit)
     free(visit->routes);
     free(visit->target);
     strlist_done(&visit->foreign);
-    strlist_done(&visit->protected_paths);
     strlist_done(&visit->cookies);
     *visit = (struct visit){0};
 }
@@ -96,16 +92,7 @@ static char *path_of(const char *target)
     return xstrndup(target, strcspn(target, "?"));
 }
 
-static bool is_protected(const struct visit *visit)
-{
-    _cleanup_(freep) char *path = path_of(visit->target);
-
-    for (size_t i = 0; i < visit->protected_paths.count; i++)
-        if (published_path_is_within(path, visit->protected_paths.items[i]))
-            return true;
-    return false;
-}
-
+/* A request names no user: a program may create an account for one, and make the first its administrator. */
 char *visit_request(const struct visit *visit)
 {
     const struct visit_route *route = visit->route;
@@ -118,8 +105,6 @@ char *visit_request(const struct visit *visit)
             &text,
             "X-Forwarded-Proto: %s\r\nX-Forwarded-Host: %s\r\nX-Real-IP: %s\r\nX-Forwarded-For: %s\r\n",
             route->is_https ? "https" : "http", route->name, visit->forwarded_for, visit->forwarded_for);
-    if (visit->forwarded_for != NULL && is_protected(visit))
-        strbuf_add(&text, "X-Forwarded-User: " VISIT_USER "\r\n");
     for (size_t i = 0; i < visit->cookies.count; i++)
         strbuf_addf(&text, "%s%s", i == 0 ? "Cookie: " : "; ", visit->cookies.items[i]);
     if (visit->cookies.count > 0)

@@ -14,7 +14,7 @@
 #define VISIT_COOKIES_MAX   4096u  /* Bytes of all cookies. */
 #define VISIT_BODY_WAIT_MS  200u /* A server would log a response that is not read to its end as an error. */
 
-#define VISIT_USER "fleet-probe" /* The user agent, the user behind a password, and the label for a "*". */
+#define VISIT_USER "fleet-probe" /* The user agent, and the label for a "*". */
 
 /* The port that serves a name and the paths below one. */
 struct visit_route {
@@ -27,8 +27,7 @@ struct visit_route {
 struct visit {
     struct visit_route *routes;
     size_t route_count, route_capacity;
-    struct strlist foreign;         /* "NAME/PATH": these belong to other services, and end the visit. */
-    struct strlist protected_paths; /* Those with a PublishPassword=. */
+    struct strlist foreign;    /* "NAME/PATH": these belong to other services, and end the visit. */
     const char *forwarded_for; /* Static. NULL: a proxy gets the requests, and adds its headers itself. */
 
     const struct visit_route *route; /* Of the next request. */
@@ -46,7 +45,7 @@ enum visit_step {
 
 /* A "*" in the name becomes VISIT_USER. */
 void visit_add_route(struct visit *visit, bool is_https, const char *name, const char *path, unsigned port);
-/* Adds the unit's URLs with their announced ports, and the paths of its passwords. The routes have the order
+/* Adds the unit's URLs with their announced ports. The routes have the order
  * of the URLs, without those of PublishRedirect=, which come last. */
 void visit_add_unit(struct visit *visit, const struct requirements *requirements);
 /* How many URLs the unit has without those of PublishRedirect=. */

@@ -91,7 +91,6 @@ static void ask(struct url_watch *watch, size_t index)
         visit_add_route(&visit, route->is_https, route->name, route->path, route->port);
     }
     strlist_copy(&visit.foreign, &watch->site.foreign);
-    strlist_copy(&visit.protected_paths, &watch->site.protected_paths);
     visit_begin(&visit, index);
     url->asked_ms = uv_now(watch->timer.loop);
     url->due_ms = UINT64_MAX;

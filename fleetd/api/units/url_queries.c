@@ -31,8 +31,6 @@ static void fill_message(struct url_query *query, size_t first)
     query->message.first_route = (uint32_t)first;
     query->message.foreign = visit->foreign.items;
     query->message.n_foreign = visit->foreign.count;
-    query->message.protected_paths = visit->protected_paths.items;
-    query->message.n_protected_paths = visit->protected_paths.count;
 }
 
 /* The site is each of the unit's names with all its paths, whichever service has them. */

@@ -174,8 +174,6 @@ static json_t *answer_visit(const Fleet__UrlProbe *probe, int cancel_fd)
     }
     for (size_t i = 0; i < probe->n_foreign; i++)
         strlist_add(&visit.foreign, probe->foreign[i]);
-    for (size_t i = 0; i < probe->n_protected_paths; i++)
-        strlist_add(&visit.protected_paths, probe->protected_paths[i]);
     visit_begin(&visit, probe->first_route);
     while (exchange(probe, &visit, end_ms, cancel_fd) == VISIT_FOLLOWS)
         ;

@@ -118,9 +118,9 @@ static void test_a_request_has_the_headers_of_the_proxy(void **state)
     begin(&visit, 1);
     assert_true(request_has(&visit, "GET / HTTP/1.1\r\nHost: shop.test\r\n"));
     assert_true(request_has(&visit, "X-Forwarded-Proto: https\r\nX-Forwarded-Host: shop.test\r\n"));
-    assert_false(request_has(&visit, "X-Forwarded-User"));
     redirect(&visit, "/admin/users", "Set-Cookie: a=1; Secure\r\nset-cookie: b=2\r\n");
-    assert_true(request_has(&visit, "X-Forwarded-User: fleet-probe\r\nCookie: b=2; a=1\r\n"));
+    assert_true(request_has(&visit, "Cookie: b=2; a=1\r\n"));
+    assert_false(request_has(&visit, "X-Forwarded-User"));
     redirect(&visit, "/", "Set-Cookie: a=3\r\nSet-Cookie: c=\x01\r\n");
     assert_true(request_has(&visit, "Cookie: a=3; b=2\r\n"));
     visit.forwarded_for = NULL;
