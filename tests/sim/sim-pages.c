@@ -14,6 +14,7 @@
 
 const struct sim_page sim_pages[] = {
     {"quick", false, 200, 2, 0, 0},
+    {"leisurely", false, 200, 800, 0, 0},
     {"slow", false, 200, 9000, 0, 0},
     {"slowest", false, 200, 50000, 0, 0},
     {"warm-up", false, 200, 2, 503, 12000},

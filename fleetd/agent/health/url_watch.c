@@ -32,7 +32,7 @@ struct url_watch {
     struct visit site; /* Each visit begins as a copy of this one. Its routes have the order of 'urls'. */
     struct time_to_serve time;
     uint64_t watch_ms;   /* UpdateWatchSec= */
-    uint64_t confirm_ms; /* Until then, a quick page is not the last word. */
+    uint64_t confirm_ms; /* When the first page is requested once more. */
     void (*on_change)(void *data);
     void *data;
     size_t count;
@@ -73,8 +73,8 @@ static void on_response(unsigned status, void *data)
     pause_ms = url_pause_ms(watch->time, status, now_ms - url->since_ms);
     if (pause_ms != UINT64_MAX)
         url->due_ms = now_ms + pause_ms;
-    else if (now_ms < watch->confirm_ms && !url->response.is_slow)
-        url->due_ms = watch->confirm_ms;
+    else if (!url_status_is_page(before.status) && (now_ms < watch->confirm_ms || url->response.is_slow))
+        url->due_ms = MAX(now_ms, watch->confirm_ms); /* A first page is often slower than the next. */
     wake(watch);
     if (!url_response_equals(before, url->response))
         watch->on_change(watch->data);
@@ -168,7 +168,7 @@ void url_watch_ask_again(struct url_watch *watch)
     for (size_t i = 0; i < watch->count; i++) {
         struct watched_url *url = &watch->urls[i];
 
-        url->response.is_stale = !url->response.is_slow;
+        url->response.is_stale = true;
         if (url->request == NULL)
             url->due_ms = uv_now(watch->timer.loop);
     }

@@ -25,7 +25,7 @@ struct url_watch_config {
 struct url_watch *url_watch_new(const struct url_watch_config *config);
 void url_watch_free(struct url_watch *watch); /* 'watch' may be NULL. */
 
-/* Requests each URL once more. Its response is stale until then, unless it is slow: nobody waits for that. */
+/* Requests each URL once more. Its response is stale until then. */
 void url_watch_ask_again(struct url_watch *watch);
 /* Forgets the responses, because a program behind the ports has started with this time to serve. */
 void url_watch_restart(struct url_watch *watch, struct time_to_serve time);

@@ -16,6 +16,7 @@
 struct evidence {
     unsigned status;     /* The best fresh response that serves it; URL_STATUS_NONE: there is none. */
     bool is_awaited;     /* A fresh response is on its way. */
+    bool awaits_slow;    /* The same for a slow page, which may fail quickly now. */
     bool is_never_asked; /* That is the copy's first one, so it may be that of a slow page. */
     bool may_recover;    /* A copy has only begun to fail. */
     bool has_failed;     /* A copy has failed. */
@@ -46,6 +47,7 @@ static void add_copy(const struct review *r, const struct url_copy *copy, const 
 {
     const bool is_at_once = r->rollout->at_once;
     struct url_response response;
+    bool is_old;
 
     if (copy->host->state != MACHINE_READY) {
         evidence->is_unheard = true;
@@ -57,10 +59,13 @@ static void add_copy(const struct review *r, const struct url_copy *copy, const 
     }
     if (!urls_response(r->scheduler, copy->host, copy->instance, url, &response))
         return;
+    is_old = !is_at_once && (response.is_stale || !has_order(r, copy));
     if (response.status == URL_STATUS_NONE) {
         evidence->is_awaited = evidence->is_never_asked = true;
-    } else if (!is_at_once && (response.is_stale || !has_order(r, copy))) {
+    } else if (is_old && !response.is_slow) {
         evidence->is_awaited = true;
+    } else if (is_old && r->scheduler->now_ms < r->view->urls_begin_ms + URLS_BEFORE_SLOW_MS) {
+        evidence->awaits_slow = true;
     } else if (!url_status_is_served(response.status)) {
         evidence->has_failed = true;
         evidence->may_recover = evidence->may_recover || !response.is_late;
@@ -102,6 +107,8 @@ static uint64_t wait_ms(const struct evidence *evidence)
 {
     if (evidence->status != URL_STATUS_NONE)
         return 0;
+    if (evidence->awaits_slow)
+        return URLS_BEFORE_SLOW_MS;
     if (evidence->is_awaited || (evidence->is_unheard && !evidence->has_failed))
         return URLS_BEFORE_MAX_MS;
     return evidence->may_recover ? URLS_BEFORE_RETRY_MS : 0;
@@ -144,6 +151,8 @@ bool urls_before_is_known(const struct review *r, struct effects *out)
         const struct evidence evidence = gather(r, &copies, &rules->urls[i]);
 
         end_ms = later_ms(end_ms, r->view->urls_begin_ms + wait_ms(&evidence));
+        if (evidence.awaits_slow)
+            review_again_at(r, r->view->urls_begin_ms + URLS_BEFORE_SLOW_MS);
     }
     if (r->scheduler->now_ms >= end_ms)
         return true;

@@ -7,6 +7,7 @@
 
 #define URLS_BEFORE_MAX_MS   10000u /* A page that used to be quick, and takes this long, is not served. */
 #define URLS_BEFORE_RETRY_MS 1000u  /* How long a new failure must last. */
+#define URLS_BEFORE_SLOW_MS  1500u  /* After this time, a slow page counts as it has responded last. */
 
 bool urls_before_is_due(const struct review *r);
 

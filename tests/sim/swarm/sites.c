@@ -194,13 +194,17 @@ static void end_outage(void)
     run_for(2 * URL_RESPONSE_MAX_MS + PAUSE_MS);
 }
 
-/* A slow page counts as it has responded last, so it cannot show an outage. */
+/* A request that is under way shows an outage too late. */
 static bool has_slow_process(void)
 {
     for (unsigned i = 0; i < HOSTS; i++)
-        for (const struct sim_unit *unit = sim_systemd_units(&sim.hosts[i]); unit != NULL; unit = unit->next)
-            if (unit->running && sim_page_of(sim_process_text(unit))->delay_ms > URL_RESPONSE_SLOW_MS)
+        for (const struct sim_unit *unit = sim_systemd_units(&sim.hosts[i]); unit != NULL;
+             unit = unit->next) {
+            const struct sim_page *page = unit->running ? sim_page_of(sim_process_text(unit)) : NULL;
+
+            if (page != NULL && page->delay_ms > PAUSE_MS / 2)
                 return true;
+        }
     return false;
 }
 
