@@ -679,8 +679,9 @@ static void decide_step(const struct review *r, struct rollout_step *ret)
         ret);
 }
 
-/* A site that failed before holds no step up. But the end says whether the revision is healthy, so it waits
- * for the verdict. It does not wait until the progress deadline, which would pause the rollout. */
+/* A site that failed before, and a later copy that warms up, hold no step up. But the end says whether the
+ * revision is healthy, so it waits for the verdict. It does not wait until the progress deadline, which would
+ * pause the rollout. */
 static void await_repair(const struct review *r, struct rollout_step *step)
 {
     const uint64_t end_ms = r->view->changed_ms + ROLLOUT_STALL_MS / 2;

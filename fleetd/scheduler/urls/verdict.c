@@ -120,8 +120,11 @@ static bool is_acceptable(struct url_response response, struct site_state site)
 /* What the copies of the newest revision respond for one URL. */
 struct tally {
     size_t passed, failed, erroring;
-    size_t open;  /* These may still pass, on machines that respond. */
-    size_t asked; /* These have a response. */
+    size_t open;    /* These may still pass, on machines that respond. */
+    size_t silent;  /* Of these, the ones without a response. */
+    size_t suspect; /* Of these, the ones whose status would be a failure in the end. */
+    bool is_slow;   /* A copy that has passed was slow. */
+    size_t asked;   /* These have a response. */
 };
 
 static struct tally count_responses(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -145,7 +148,12 @@ static struct tally count_responses(const struct scheduler *scheduler, const str
         n.passed += standing == URL_PASSED;
         n.failed += standing == URL_FAILED;
         n.erroring += standing == URL_ERRORING;
-        n.open += standing != URL_PASSED && standing != URL_FAILED && copy->host->state == MACHINE_READY;
+        n.is_slow = n.is_slow || (standing == URL_PASSED && response.is_slow);
+        if (standing != URL_PASSED && standing != URL_FAILED && copy->host->state == MACHINE_READY) {
+            n.open++;
+            n.silent += standing == URL_UNASKED;
+            n.suspect += standing != URL_UNASKED && response.status != URL_STATUS_UNAVAILABLE;
+        }
         n.asked += standing != URL_UNASKED;
     }
     return n;
@@ -156,6 +164,10 @@ static enum urls_health health_of(struct tally n, bool is_judged)
 {
     if (n.failed > 0)
         return URLS_UNHEALTHY;
+    /* One copy does not vouch for another that may still fail. A 503 cannot, and a slow page takes its time.
+     */
+    if (n.suspect > 0 || (is_judged && n.silent > 0 && !n.is_slow))
+        return URLS_OPEN;
     if (n.erroring == 0 && (n.passed > 0 || (n.asked == 0 && !is_judged)))
         return URLS_HEALTHY;
     return n.open > 0 ? URLS_OPEN : URLS_UNHEALTHY;
