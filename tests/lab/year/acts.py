@@ -182,13 +182,60 @@ def release_behind_redirect(judge: Judge) -> None:
 
 @act(SITES, ["errors", "hangs-up"])
 def release_failing_later(judge: Judge, site: str, flaw: str) -> None:
-    """The release passes its health check."""
+    """The release passes its health check, so only its URL shows the flaw."""
     judge.rest(is_thorough=True)
     since = time.monotonic()
-    with judge.without(site):
-        release_flaw(judge, site, flaw)
-    if not judge.serves(site):
+    judge.require(2, release_flaw(judge, site, flaw) == 1, f"the release with the flaw '{flaw}' does not exit with 1")
+    if judge.serves(site):
+        require_version(judge, site)
+    else:
         judge.require_alert(site, next(visit.began for visit in judge.site.visits(site, since) if not visit.is_acknowledged))
+    revert(judge, site)
+
+
+@act(["shop", "blog"], overlaps=["change-leader"])
+def release_failing_without_client(judge: Judge, site: str) -> None:
+    def verdict() -> str:
+        return str(judge.site.listed(f"list-releases {site}/")[0]["verdict"])
+
+    judge.run(judge.site.prepare_release(site, judge.site.build(site, "errors"), "errors") + " --no-block")
+    judge.meanwhile()
+    holds_within(RECOVER_S, lambda: verdict() == "rolled-back")
+    judge.require(2, verdict() == "rolled-back", f"a release whose URL fails has the verdict '{verdict()}'")
+    require_version(judge, site)
+    revert(judge, site)
+
+
+@act(SITES)
+def release_warming_up(judge: Judge, site: str) -> None:
+    """An odd but good release. It responds with 503 at first."""
+    status = release_flaw(judge, site, "warm-up")
+    judge.require(2, status == 0, f"a release with a warm-up exits with {status}")
+    judge.require(2, judge.site.get(site, "/") == str(judge.site.last_version), "the release with a warm-up does not serve")
+    revert(judge, site)
+
+
+@act(["shop", "blog"], seeds="12")
+def release_maintenance_page(judge: Judge, site: str) -> None:
+    """A team can mean it, so only the team undoes it."""
+    with judge.interrupting(site):
+        command = judge.run(judge.site.prepare_release(site, judge.site.build(site, "maintenance"), "maintenance"), may_fail=True)
+        judge.require(2, command.status == 1 and f"fleetctl rollback {site}/" in command.output,
+                      "a maintenance page does not exit with 1, and name the rollback")
+        judge.require(2, not judge.serves(site, 5), "a maintenance page was rolled back")
+        judge.run(f"fleetctl rollback {site}/")
+    require_version(judge, site)
+    revert(judge, site)
+
+
+@act(["shop", "blog"], seeds="23")
+def release_losing_page(judge: Judge, site: str) -> None:
+    """Only the front page is gone."""
+    command = judge.run(judge.site.prepare_release(site, judge.site.build(site, "lost-page"), "lost-page"))
+    judge.require(2, "404" in command.output and "HealthCheck=" in command.output, "a lost page is released without a warning")
+    judge.require_alert(site, judge.began)
+    judge.run(f"fleetctl rollback {site}/")
+    require_version(judge, site)
     revert(judge, site)
 
 

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from year.judge import Judge
-from year.visitor import SITES
 
 
 class Expected(NamedTuple):
@@ -25,8 +24,7 @@ class Expected(NamedTuple):
 
 
 EXPECTED: list[Expected] = [
-    Expected(f"release-failing-later {site} {flaw}", 2, rf"^{site} has lost \d+ requests with the statuses \[{status}\],",
-             "despite start-first and UpdateOnFailure=rollback, a release whose URL fails replaces the copies that work: "
-             "the URL is requested only after the rollout")
-    for site in SITES for flaw, status in (("errors", 500), ("hangs-up", 502))
+    Expected(act, 2, r'^(shop|blog) has lost \d requests with the statuses \[500\],.* the first: "server closed the connection',
+             "a connection to PostgreSQL passes through the proxy of a random host, and ends when that host goes down")
+    for act in ("reboot", "poweroff", "power-cut")
 ]

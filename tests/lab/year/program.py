@@ -31,6 +31,8 @@ LINGER_S = 2  # It serves on after SIGTERM, until the proxies have dropped it.
 CONNECTION_S = 5  # So long it uses a connection to PostgreSQL.
 SLOW_PAGE_S = 9
 SLOW_START_S = 20
+WARM_UP_S = 8
+STARTED = time.monotonic()
 
 pool: list[tuple[Any, float]] = []
 
@@ -96,6 +98,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return 301, "use HTTPS"
         if FLAW in ("unhealthy", "redirect") or (FLAW == "errors" and self.path != "/health"):
             return 500, FLAW
+        is_closed = FLAW == "maintenance" or (FLAW == "warm-up" and time.monotonic() < STARTED + WARM_UP_S)
+        if is_closed and self.path != "/health":
+            return 503, FLAW
+        if FLAW == "lost-page" and self.path == "/":
+            return 404, FLAW
         if FLAW == "slow-page" and self.path == "/":
             time.sleep(SLOW_PAGE_S)
         if self.path == "/stored":
