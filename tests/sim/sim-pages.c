@@ -32,6 +32,7 @@ const struct sim_page sim_pages[] = {
 };
 const size_t sim_page_count = ARRAY_SIZE(sim_pages);
 bool sim_pages_are_down;
+const struct sim_page *(*sim_page_script)(const struct sim_host *host, const struct sim_page *page);
 
 const struct sim_page *sim_page_of(const char *text)
 {
@@ -96,6 +97,8 @@ struct url_fetch *url_fetch_start(uv_loop_t *loop, const char *address, struct v
     uint64_t age_ms, delay_ms = 1;
     const struct sim_page *page = sim_page_at(loop->data, visit->route->port, &age_ms);
 
+    if (page != NULL && sim_page_script != NULL)
+        page = sim_page_script(loop->data, page);
     *fetch = (struct url_fetch){URL_STATUS_REFUSED, done, data};
     if (page != NULL && sim_pages_are_down) {
         fetch->status = 500;

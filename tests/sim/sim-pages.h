@@ -19,6 +19,8 @@ struct sim_page {
 extern const struct sim_page sim_pages[];
 extern const size_t sim_page_count;
 extern bool sim_pages_are_down; /* Another unit has failed, so all processes respond with 500. */
+/* Lets a script choose the page of each request, given the one of the process. NULL: no script does. */
+extern const struct sim_page *(*sim_page_script)(const struct sim_host *host, const struct sim_page *page);
 
 const struct sim_page *sim_page_of(const char *text);
 /* The page of the unit or surge copy with this port on the host; NULL: nothing listens. *ret_age_ms: for how

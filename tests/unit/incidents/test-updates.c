@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Incidents in which an update could stop too many copies, or start one too many. */
+/* Incidents in which an update could stop too many copies, start one too many, or be misjudged. */
 #include <config.h>
 
+#include "tests/sim/sim-pages.h"
 #include "tests/unit/support/incident.h"
+#include "units/health/url_response.h"
 
 #define X           "x.service"
 #define START_FIRST X_FLEET "UpdateOrder=start-first\n"
@@ -109,6 +111,104 @@ static void a_unit_that_was_global_waits_for_its_other_copies(unsigned variant)
     assert_int_equal(watched.starts, 1);
 }
 
+/* ---- published URLs ---- */
+
+#define WEB "web@.service"
+#define SITE(page)                                                                            \
+    "[Service]\nExecStart=/bin/work\nEnvironment=" SIM_PAGE page "\n" X_FLEET "Announce=80\n" \
+    "Publish=http://site.test\nReplicas=3\nDynamicPort=yes\nUpdateOnFailure=rollback\n"
+#define VERDICT_MS (5 * REST_MS) /* Longer than the time to serve, and a rollback. */
+
+static struct {
+    const struct sim_page *page;       /* What the script responds instead. */
+    const struct sim_host *first_host; /* The first one with the new revision. */
+    bool is_warm[4];                   /* By host: it has responded before. */
+} site;
+
+static const struct sim_page *replace_each_page(const struct sim_host *host, const struct sim_page *page)
+{
+    return site.page;
+}
+
+static const struct sim_page *replace_first_pages(const struct sim_host *host, const struct sim_page *page)
+{
+    if (site.is_warm[host->index])
+        return page;
+    site.is_warm[host->index] = true;
+    return site.page;
+}
+
+static const struct sim_page *replace_later_logins(const struct sim_host *host, const struct sim_page *page)
+{
+    if (!streq(page->name, "login"))
+        return page;
+    site.first_host = site.first_host ?: host;
+    return host == site.first_host ? page : site.page;
+}
+
+static void publish(const char *text)
+{
+    request("PATCH", "settings", json_pack("{s:{s:s}}", "settings", "service_network", "10.96.0.0/16"));
+    apply(WEB, text);
+    pass(2 * REST_MS);
+    assert_true(registry_newest_revision(registry_unit(sim_truth(), WEB))->healthy);
+}
+
+/* All copies, old and new, respond with 500 after this time. */
+static void assert_release_survives_outage(uint64_t delay_ms)
+{
+    const struct sim_page error = {"outage", true, 500, delay_ms, 0, 0};
+    const struct registry_revision *newest;
+
+    site.page = &error;
+    sim_page_script = replace_each_page;
+    apply(WEB, SITE("login"));
+    pass(2 * VERDICT_MS);
+    sim_page_script = NULL;
+    newest = registry_newest_revision(registry_unit(sim_truth(), WEB));
+    assert_non_null(strstr(newest->content->text, SIM_PAGE "login"));
+    assert_int_equal(newest->state, ROLLOUT_DONE);
+}
+
+static void a_slow_page_does_not_hide_an_outage(unsigned variant)
+{
+    sim_page_script = NULL;
+    publish(SITE("leisurely"));
+    assert_release_survives_outage(1000);
+}
+
+/* The errors are too slow for the short wait that a slow page gets. */
+static void a_slow_first_response_does_not_hide_an_outage(unsigned variant)
+{
+    static const struct sim_page cold = {"cold", false, 200, 2 * URL_RESPONSE_SLOW_MS, 0, 0};
+
+    site.page = &cold;
+    memset(site.is_warm, 0, sizeof site.is_warm);
+    sim_page_script = replace_first_pages;
+    publish(SITE("quick") "MaxPer=machine=1\n");
+    assert_release_survives_outage(4000);
+}
+
+static void a_revision_that_serves_only_in_its_first_copy_is_rolled_back(unsigned variant)
+{
+    const struct registry_unit *unit;
+
+    sim_page_script = NULL;
+    publish(SITE("quick") "MaxPer=machine=1\n");
+    site.page = sim_page_of(variant == 0 ? SIM_PAGE "bad-gateway" : SIM_PAGE "hangs");
+    site.first_host = NULL;
+    sim_page_script = replace_later_logins;
+    apply(WEB, SITE("login") "MaxPer=machine=1\n");
+    pass(2 * VERDICT_MS);
+    sim_page_script = NULL;
+    assert_non_null(site.first_host);
+    unit = registry_unit(sim_truth(), WEB);
+    assert_non_null(strstr(registry_newest_revision(unit)->content->text, SIM_PAGE "quick"));
+    for (size_t i = 0; i < unit->revision_count; i++)
+        if (strstr(unit->revisions[i].content->text, SIM_PAGE "login") != NULL)
+            assert_false(unit->revisions[i].healthy);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -118,6 +218,9 @@ int main(void)
         INCIDENT(replicas_that_leave_their_peer_are_updated_in_turn, 2),
         INCIDENT(the_pair_with_a_failed_replica_is_updated_first, 3),
         INCIDENT(a_unit_that_was_global_waits_for_its_other_copies, 2),
+        INCIDENT(a_slow_page_does_not_hide_an_outage, 1),
+        INCIDENT(a_slow_first_response_does_not_hide_an_outage, 1),
+        INCIDENT(a_revision_that_serves_only_in_its_first_copy_is_rolled_back, 2),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
