@@ -9,6 +9,7 @@
 #include <syslog.h>
 
 #include "base/alloc.h"
+#include "base/times.h"
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/checked_report_fields.h"
 #include "fleetd/scheduler/state.h"
@@ -281,9 +282,33 @@ struct checked_report **gate_check_opening(struct scheduler *scheduler, struct h
 
 /* ---- the end of the wait ---- */
 
-static uint64_t strays_due_ms(const struct host *host)
+/* The registry does not list the machines that still stop an unloaded global unit. Such a copy keeps nothing
+ * from starting elsewhere, and a user may wait for its end, so it gets the time to stop. An excused machine
+ * has that time already. */
+static uint64_t stray_due_ms(const struct scheduler *scheduler, const struct host *host, const char *name)
 {
-    return host->stray_count > 0 && !time_stands_still(host) ? host->gate.strays_until_ms : UINT64_MAX;
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const bool is_unloaded_global =
+        unit != NULL && unit->requirements->global && unit->desired == UNIT_STATE_INACTIVE;
+
+    if (is_unloaded_global && !host->gate.excused && !host->removed)
+        return host->gate.strays_until_ms + GATE_STRAY_WAIT_MS;
+    return host->gate.strays_until_ms;
+}
+
+static uint64_t strays_due_ms(const struct scheduler *scheduler, const struct host *host)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    if (host->stray_count == 0 || time_stands_still(host))
+        return UINT64_MAX;
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
+        if (entry->stray)
+            due_ms = earlier_ms(due_ms, stray_due_ms(scheduler, host, entry->unit));
+        if (due_ms == host->gate.strays_until_ms)
+            break; /* None is earlier. */
+    }
+    return due_ms;
 }
 
 /* Adds the longest stop time of the strays. That is looked up as late as possible, because a unit that the
@@ -323,12 +348,12 @@ void gate_review_strays(struct scheduler *scheduler, struct effects *out)
     HOST_FOREACH (host, &scheduler->index.busy) {
         struct host_report *entry, *next;
 
-        if (host->gate.excused && scheduler->now_ms >= strays_due_ms(host))
+        if (host->gate.excused && scheduler->now_ms >= strays_due_ms(scheduler, host))
             add_stop_time(scheduler, host);
-        if (scheduler->now_ms < strays_due_ms(host))
+        if (scheduler->now_ms < strays_due_ms(scheduler, host))
             continue;
         DL_FOREACH_SAFE2 (host->reports, entry, next, hh.next)
-            if (entry->stray)
+            if (entry->stray && scheduler->now_ms >= stray_due_ms(scheduler, host, entry->unit))
                 end_stray(scheduler, host, entry->unit);
         host->gate.excused = host->unlisted = false;
         if (host->conflict_waits)
@@ -343,6 +368,6 @@ uint64_t gate_deadline_ms(const struct scheduler *scheduler)
     uint64_t deadline_ms = UINT64_MAX;
 
     HOST_FOREACH (host, &scheduler->index.busy)
-        deadline_ms = earlier_ms(deadline_ms, strays_due_ms(host));
+        deadline_ms = earlier_ms(deadline_ms, strays_due_ms(scheduler, host));
     return deadline_ms;
 }

@@ -268,6 +268,21 @@ static void test_a_copy_of_a_destroyed_unit_is_awaited(void **state)
     world_done(&w);
 }
 
+/* The user waits until no machine reports the unit. */
+static void test_a_new_leader_gives_an_unloaded_global_unit_time_to_stop(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "x.service", GLOBAL, INACTIVE);
+    new_leader_hears(&w, claim("x.service", "deactivating"));
+    advance(&w, TTL_MS + GATE_STRAY_WAIT_MS - 1);
+    assert_non_null(scheduler_report(w.scheduler, machine_of(&w, "c")->id, "x.service"));
+    advance(&w, 1);
+    assert_null(scheduler_report(w.scheduler, machine_of(&w, "c")->id, "x.service"));
+    world_done(&w);
+}
+
 static void test_a_wrong_confirmation_gives_time_to_stop(void **state)
 {
     struct world w;
@@ -481,6 +496,7 @@ int main(void)
         cmocka_unit_test(test_it_silences_no_timer),
         cmocka_unit_test(test_it_finishes_no_job),
         cmocka_unit_test(test_a_copy_of_a_destroyed_unit_is_awaited),
+        cmocka_unit_test(test_a_new_leader_gives_an_unloaded_global_unit_time_to_stop),
         cmocka_unit_test(test_a_wrong_confirmation_gives_time_to_stop),
         cmocka_unit_test(test_the_time_to_stop_stands_still_while_fleetd_is_away),
         cmocka_unit_test(test_a_restore_gives_time_to_stop),
