@@ -146,6 +146,13 @@ static bool is_named(const Fleet__RolloutChange *change, const char *unit)
     return false;
 }
 
+/* Its preparation has failed before a user resumed the rollout. A later step gives it another try. */
+static bool awaits_another_try(const struct registry_unit *unit, const struct registry_copy *copy,
+                               const struct sim_host *host)
+{
+    return copy->generation < registry_rollout(unit)->since && sim_cannot_prepare(unit->requirements, host);
+}
+
 /* The machines of a global unit that are being updated, besides those that the step names. */
 static size_t count_machines(const struct registry_unit *unit, const Fleet__RolloutChange *change)
 {
@@ -160,6 +167,8 @@ static size_t count_machines(const struct registry_unit *unit, const Fleet__Roll
         if (registry_reached_copy(unit, copy->machine_id) != copy)
             continue;
         host = sim_host_by_id(copy->machine_id);
+        if (awaits_another_try(unit, copy, host))
+            continue;
         facts = &laws.hosts[sim_original_index(host)];
         /* A machine that was lost, has joined anew, or has ceased to match, is not being updated. */
         count += machine != NULL && machine->registered && unit->desired == UNIT_STATE_LAUNCHED &&

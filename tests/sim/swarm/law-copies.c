@@ -394,13 +394,15 @@ static void check_budget(const struct instance *moved)
 }
 
 /* A rollout updates an instance in place if it is not active. That copy may become active afterwards, and run
- * until the new revision is prepared. */
+ * until the new revision, or the restart, is prepared. */
 static bool is_replaced_already(const struct sim_host *host, const struct sim_unit *process)
 {
     const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
 
-    return unit != NULL && streq(unit->target, host->machine_id) &&
-           !streq(unit->content->hash, swarm_revision_of(process));
+    if (unit == NULL || !streq(unit->target, host->machine_id))
+        return false;
+    return !streq(unit->content->hash, swarm_revision_of(process)) ||
+           unit->restart > process->since_generation;
 }
 
 void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before)

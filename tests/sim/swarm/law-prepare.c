@@ -8,9 +8,11 @@
 
 void swarm_prepare_began(const struct sim_host *host, const struct sim_unit *unit)
 {
+    const char *text = sim_content_text(swarm_revision_of(unit));
+
     /* A slow command may end in time if a new fleetd has begun to count again. */
     if (sim_cannot_prepare(swarm_rules_of(unit), host) &&
-        (strstr(sim_process_text(unit), SIM_SLOW) == NULL || swarm_is_quiet_since(0)))
+        (strstr(text, SIM_SLOW) == NULL || swarm_is_quiet_since(0)))
         sim_fail("law 28: %s starts %s, which it cannot have prepared", host->name, unit->name);
 }
 
