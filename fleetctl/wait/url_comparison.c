@@ -359,6 +359,22 @@ static void add_way_back(const struct url_comparison *c, const struct compared_u
     }
 }
 
+/* The rollback comes first, because a health check for a missing page would stop the site. */
+static char *describe_lost_page(const struct url_comparison *c, const struct compared_url *url)
+{
+    struct strbuf text = {0};
+
+    strbuf_addf(&text, "%s has responded with %u before this command, and responds with %u now. ", url->url,
+                url_probe_status(probe_before(c, url)), url_probe_status(url->probe));
+    if (c->kind == ROLLOUT_KIND_UPDATE && c->undoable->count > 0) {
+        strbuf_add(&text, "If that is a mistake, run \"");
+        add_rollback(c, &text);
+        strbuf_add(&text, "\". ");
+    }
+    strbuf_add(&text, "Once the page is back, a HealthCheck= for it lets such a release fail");
+    return strbuf_take(&text);
+}
+
 /* Returns what is wrong with the URL, or NULL. The caller owns the text. */
 static char *describe(const struct url_comparison *c, const struct compared_url *url,
                       const struct url_verdict *verdict)
@@ -369,10 +385,7 @@ static char *describe(const struct url_comparison *c, const struct compared_url 
 
     switch (verdict->finding) {
     case URL_FINDING_SERVED: return NULL;
-    case URL_FINDING_PAGE_LOST:
-        return xasprintf("%s has responded with %u before this command, and responds with %u now. To let a "
-                         "release fail on that, give its service a HealthCheck= for this page",
-                         url->url, before, url_probe_status(url->probe));
+    case URL_FINDING_PAGE_LOST: return describe_lost_page(c, url);
     case URL_FINDING_NOT_SERVED: return xasprintf("%s is not served: %s", url->url, reason);
     case URL_FINDING_OPEN: return xasprintf("%s is open to all: %s", url->url, reason);
     case URL_FINDING_NOT_PROBED:

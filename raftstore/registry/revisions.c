@@ -434,7 +434,7 @@ static unsigned inherited_legacy(const struct registry *registry, const struct r
                : 0;
 }
 
-/* A restart of a healthy revision has no way back, and a new password may take two steps. */
+/* A restart of a healthy revision has nothing to roll back to, and a new password may take two steps. */
 static enum url_stage first_url_stage(const struct registry *registry, const struct registry_unit *unit,
                                       const struct registry_revision *revision)
 {

@@ -74,7 +74,7 @@ def test_a_lost_page_is_a_warning(b: Bench) -> None:
     command = changes(b, publishes=True)
     respond(b, [PAGE], [{**PAGE, "status": 404}])
     b.expect([*command, "--deadline=400ms"], 0, [f"Published {SHOP}"],
-             ["WARNING", "with 200 before", "with 404 now", "HealthCheck="])
+             ["WARNING", "with 200 before", "with 404 now", 'a mistake, run "fleetctl rollback ', "HealthCheck="])
 
 
 def test_a_warm_up_gets_its_time_only_once(b: Bench) -> None:

@@ -115,7 +115,7 @@ static uint64_t age_of(const struct release *release)
     return oldest_ms;
 }
 
-/* The verdict comes at the end of the time to serve, whoever leads. */
+/* The verdict comes at the end of the time to serve, under any leader. */
 static void check_time(const struct registry_revision *rollout)
 {
     const struct release *release = release_of(rollout->content->text);
