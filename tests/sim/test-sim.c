@@ -49,7 +49,7 @@
 #define MIRROR_SEEDS   40u
 #define PAIR_SEEDS     60u
 #define SITE_SEEDS     60u
-#define RELEASE_SEEDS  100u
+#define RELEASE_SEEDS  400u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
