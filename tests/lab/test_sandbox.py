@@ -53,8 +53,8 @@ KINDS = {
     "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "programs/stream/exec.c",
                                     "programs/stream/container.c")),
     # test_moves.py shows the sandbox of its rsync.
-    "`fleet-move`": Kind("root", tuple(f"fleetd/worker/move/{name}.c"
-                                       for name in ("jail", *["query", "launcher"] * 2, *["programs"] * 3))),
+    "`fleet-move`": Kind("root", (*["fleetd/worker/move/query.c", "fleetd/worker/move/launcher.c"] * 2,
+                                  "transfer/jail.c", *["transfer/programs.c"] * 3)),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),
@@ -135,7 +135,7 @@ def dropins(host: Host, files: dict[str, str]) -> Iterator[None]:
 def test_each_kind_of_process_has_its_row(cluster: Cluster) -> None:
     """If this fails, decide the new process's sandbox in fleetd/agent/sandbox.c, and add it to KINDS and to both pages."""
     found = Counter(str(path.relative_to(TOP)) for path in TOP.glob("data/*@.service"))
-    for path in TOP.glob("fleetd/**/*.c"):
+    for path in (path for directory in ("fleetd", "programs", "transfer") for path in TOP.glob(f"{directory}/**/*.c")):
         code = re.sub(r'(?<![\w"/])/\*.*?\*/', "", path.read_text(), flags=re.S)
         found[str(path.relative_to(TOP))] += len(STARTS.findall(code))
     listed = Counter([*NO_PROCESS_OF_A_UNIT, *(source for kind in KINDS.values() for source in kind.sources)])
