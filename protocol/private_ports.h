@@ -34,6 +34,7 @@
 #define PORTS_DNS        "dns="        /* "BRIDGE/ADDRESS": it has this name server. */
 #define PORTS_OWN        "own="        /* "BRIDGE/tcp/8080": it publishes this port of its host. */
 #define PORTS_PROXY      "proxy="      /* The service address of the proxies. */
+#define PORTS_GATE       "gate="       /* The number of a container's gate (forward/gates.h). */
 
 /* These prefixes mark further values of PORTS_MACHINE, which open no private port. */
 #define PORTS_OTHER_IP "other:"    /* One of RegisterMachine.other_ips. */

@@ -11,6 +11,7 @@
 #include "units/notation.h"
 #include "units/options.h"
 #include "units/quadlet/check.h"
+#include "units/quadlet/ports.h"
 #include "units/quadlet/release.h"
 #include "units/quadlet/restriction.h"
 #include "units/requirements.h"
@@ -63,6 +64,8 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
         r = quadlet_check(name, file, err);
     if (r == 0)
         r = restriction_check(file, requirements, err);
+    if (r == 0)
+        r = quadlet_check_all_ports(requirements, err);
     if (r == 0)
         r = release_check(requirements, err);
     if (r == 0 && requirements->state.is_replicated && strchr(name, '@') == NULL)

@@ -342,6 +342,10 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"RebootDelaySec", NULL, XFLEET_LINE, parse_reboot_delay, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_VIEWER_PORT] =
         {"ViewerPort", NULL, XFLEET_LINE, service_parse_viewer_port, .era = REQUIREMENTS_REPLICATION},
+    [XFLEET_ALL_PORTS] =
+        {"AllPorts", NULL, XFLEET_LINE, service_parse_all_ports, .era = REQUIREMENTS_REACH},
+    [XFLEET_WAITS_FOR] =
+        {"WaitsFor", NULL, XFLEET_INSTANCE_WORDS, service_parse_wait, .era = REQUIREMENTS_REACH, .is_list = true},
     [XFLEET_RELEASED_BY] =
         {"ReleasedBy", NULL, XFLEET_LINE, release_parse_clients, .era = REQUIREMENTS_RELEASES, .is_list = true},
 };

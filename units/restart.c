@@ -84,12 +84,15 @@ static bool hides_variables(const struct requirements *r)
     return r->service.hides_variables && r->quadlet != NULL && r->quadlet->kind == QUADLET_CONTAINER;
 }
 
-/* A restricted container has its own network, and the addresses that it may reach are in its command. */
+/* A restricted container has its own network, and the addresses that it may reach are in its command. So
+ * is the gate of AllPorts=. */
 static bool reach_differs(const struct service_rules *a, const struct service_rules *b)
 {
     _cleanup_(freep) char *x = strlist_join(&a->known, " "), *y = strlist_join(&b->known, " ");
 
-    return a->is_restricted != b->is_restricted || (b->is_restricted && !streq(x, y));
+    if (a->is_restricted != b->is_restricted || a->all_ports != b->all_ports)
+        return true;
+    return b->is_restricted && (!streq(x, y) || !strlist_has_same(&a->hidden, &b->hidden));
 }
 
 bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after)

@@ -126,6 +126,21 @@ const char *service_parse_announce(struct requirements *r, const char *value)
     return NULL;
 }
 
+const char *service_parse_all_ports(struct requirements *r, const char *value)
+{
+    r->service.all_ports = xfleet_is_true(value);
+    r->service.announces = r->service.announces || r->service.all_ports;
+    return r->service.all_ports || xfleet_is_false(value) ? NULL : "expected yes or no";
+}
+
+bool service_names_port(const struct service_rules *rules, unsigned port, bool udp)
+{
+    for (size_t i = 0; i < rules->port_count; i++)
+        if (rules->ports[i].port == port && rules->ports[i].udp == udp)
+            return true;
+    return false;
+}
+
 const char *service_parse_optional(struct requirements *r, const char *value)
 {
     struct service_rules *service = &r->service;
@@ -324,9 +339,27 @@ const char *service_parse_need(struct requirements *r, const char *value)
     why = service_name_is_valid(name) ? add_need(rules, &rules->known, name) : NEED_EXPECTED;
     if (why != NULL)
         return why;
+    strlist_remove(&rules->hidden, name);
     if (!is_optional && !strlist_has(&rules->needs, name))
         strlist_add(&rules->needs, name);
     return alias != NULL ? add_alias(rules, name, alias) : NULL;
+}
+
+const char *service_parse_wait(struct requirements *r, const char *value)
+{
+    struct service_rules *rules = &r->service;
+    _cleanup_(freep) char *name = lower(value, strlen(value));
+    const bool is_known = strlist_has(&rules->known, name);
+    const char *why = service_name_is_valid(name) ? add_need(rules, &rules->known, name)
+                                                  : "expected a service, as in `WaitsFor=redis`";
+
+    if (why != NULL)
+        return why;
+    if (!is_known)
+        strlist_add(&rules->hidden, name);
+    if (!strlist_has(&rules->needs, name))
+        strlist_add(&rules->needs, name);
+    return NULL;
 }
 
 char *service_spell_missing_need(const struct notation *notation, const char *need, const char *searched)
@@ -363,6 +396,7 @@ void service_done(struct service_rules *service)
     strlist_done(&service->names);
     strlist_done(&service->needs);
     strlist_done(&service->known);
+    strlist_done(&service->hidden);
     strlist_done(&service->aliases);
     strlist_done(&service->jobs);
     *service = (struct service_rules){0};
@@ -391,7 +425,7 @@ char *service_name_of(const char *unit)
 
 void service_add_names(const struct service_rules *service, const char *unit, struct strlist *names)
 {
-    char *own = service->port_count > 0 ? service_name_of(unit) : NULL;
+    char *own = service_is_offered(service) ? service_name_of(unit) : NULL;
 
     if (own != NULL)
         strlist_take(names, own);
@@ -399,18 +433,27 @@ void service_add_names(const struct service_rules *service, const char *unit, st
         if (is_free(service_of_port(&service->ports[i])) &&
             !strlist_has(names, service_of_port(&service->ports[i])))
             strlist_add(names, service_of_port(&service->ports[i]));
-    for (size_t i = 0; i < service->names.count && service->port_count > 0; i++)
+    for (size_t i = 0; i < service->names.count && service_is_offered(service); i++)
         if (!strlist_has(names, service->names.items[i]))
             strlist_add(names, service->names.items[i]);
+}
+
+static bool is_name_of_unit(const char *name, const char *unit, const struct service_rules *rules)
+{
+    _cleanup_(freep) char *own = service_name_of(unit);
+
+    return (own != NULL && streq(own, name)) || strlist_has(&rules->names, name);
+}
+
+bool service_has_all_ports(const char *name, const char *unit, const struct service_rules *rules)
+{
+    return rules->all_ports && is_name_of_unit(name, unit, rules);
 }
 
 bool service_has_port(const char *name, const char *unit, const struct service_rules *rules,
                       const struct announced_port *port)
 {
-    _cleanup_(freep) char *own = service_name_of(unit);
-
-    return streq(service_of_port(port), name) || (own != NULL && streq(own, name)) ||
-           strlist_has(&rules->names, name);
+    return streq(service_of_port(port), name) || is_name_of_unit(name, unit, rules);
 }
 
 bool service_is_named_after(const char *service, const char *unit)

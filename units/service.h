@@ -21,6 +21,12 @@
 #define SERVICE_NAME_MAX    63 /* Bytes: a label of a DNS name. */
 #define DYNAMIC_PORT_MIN    1024
 #define PORT_NAME_MAX       15 /* RFC 6335, section 5.1. */
+#define EXPOSED_PORTS_MAX   8  /* The UDP ports of an image that AllPorts=yes serves. */
+
+/* A copy's ports on its host are found by a key: the number of an announced port, or one of these. */
+#define PORT_KEY_GATE    0u       /* The TCP port that leads to all others (docs/design/discovery.md). */
+#define PORT_KEY_EXPOSED 0x10000u /* Plus the number of a UDP port that only the image's EXPOSE names. */
+#define PORT_KEYS_MAX    (ANNOUNCED_PORTS_MAX + 1 + EXPOSED_PORTS_MAX)
 
 struct announced_port {
     char *name;    /* "": it has none. */
@@ -33,7 +39,8 @@ struct announced_port {
 enum port_privacy { PRIVACY_DEFAULT, PRIVACY_NO, PRIVACY_YES }; /* PrivatePorts= */
 
 struct service_rules {
-    bool announces; /* There is an Announce=, though perhaps not a valid one. */
+    bool announces; /* There is AllPorts=yes or an Announce=, though perhaps not a valid one. */
+    bool all_ports; /* AllPorts=yes */
     bool dynamic;   /* DynamicPort=yes: each copy serves the announced ports on free ports of its host. */
     bool has_open_ports; /* A word of Announce= depends on an instance that is not known yet. */
     struct announced_port *ports;
@@ -47,8 +54,9 @@ struct service_rules {
     bool is_restricted;     /* RestrictServices=yes */
     bool hides_variables;   /* FleetVariables=no */
     struct strlist names;   /* ServiceAlias=: further services with all its ports. */
-    struct strlist needs;   /* The services in Needs= for which the unit waits. */
-    struct strlist known;   /* All services in Needs=, also those with a "-". */
+    struct strlist needs;   /* The services in Needs= and WaitsFor= for which the unit waits. */
+    struct strlist known;   /* All services in these options, also those with a "-". */
+    struct strlist hidden;  /* Those that only WaitsFor= names. The unit gets no way to them. */
     struct strlist aliases; /* "SERVICE:ALIAS" */
     struct strlist jobs;    /* The jobs in Needs=: unit names. */
 };
@@ -57,12 +65,29 @@ struct service_rules {
 const char *service_parse_announce(struct requirements *r, const char *value);
 const char *service_parse_optional(struct requirements *r, const char *value);
 const char *service_parse_need(struct requirements *r, const char *value);
+const char *service_parse_wait(struct requirements *r, const char *value);
+const char *service_parse_all_ports(struct requirements *r, const char *value);
 const char *service_parse_dynamic(struct requirements *r, const char *value);
 const char *service_parse_alias(struct requirements *r, const char *value);
 const char *service_parse_variables(struct requirements *r, const char *value);
 const char *service_parse_restrict(struct requirements *r, const char *value);
 const char *service_parse_privacy(struct requirements *r, const char *value);
 const char *service_parse_viewer_port(struct requirements *r, const char *value);
+
+/* Whether the unit is an instance of some service. */
+static inline bool service_is_offered(const struct service_rules *rules)
+{
+    return rules->port_count > 0 || rules->all_ports;
+}
+
+/* The number of the UDP port for a key with PORT_KEY_EXPOSED; 0: it is another key. */
+static inline unsigned service_exposed_port(unsigned key)
+{
+    return key > PORT_KEY_EXPOSED && key < 2 * PORT_KEY_EXPOSED ? key - PORT_KEY_EXPOSED : 0;
+}
+
+/* Whether Announce= has this number and protocol. */
+bool service_names_port(const struct service_rules *rules, unsigned port, bool udp);
 
 /* The ports that a copy takes on its host: the published ones, and the announced ones unless they are
  * dynamic. */
@@ -113,6 +138,9 @@ int service_check_unit(const struct service_rules *service, const char *unit, co
 
 /* Adds the names of all services that the unit announces, each once, and its own name first. */
 void service_add_names(const struct service_rules *service, const char *unit, struct strlist *names);
+
+/* Whether the service of this name has the ports of the unit that Announce= does not name. */
+bool service_has_all_ports(const char *name, const char *unit, const struct service_rules *rules);
 
 /* Whether the port of the unit belongs to the service of this name, which the unit announces. */
 bool service_has_port(const char *name, const char *unit, const struct service_rules *rules,

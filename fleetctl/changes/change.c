@@ -16,9 +16,7 @@
 #define CONFLICT_PAUSE_MS 100 /* Each pause is this much longer than the one before. */
 #define CONFLICT_RETRIES  3
 
-#define LEVEL_NEW_OPTIONS 13
-#define LEVEL_REPLICATION 14
-#define TEMPLATES_FEW     2u /* Their replicas cannot keep the leader busy for long. */
+#define TEMPLATES_FEW 2u /* Their replicas cannot keep the leader busy for long. */
 
 struct sending {
     struct ctl_api *api;
@@ -167,18 +165,32 @@ static const char *find_new_option(const json_t *units, enum requirements_era er
 /* An older leader would accept such an option and ignore it, and so publish a site without its password. */
 static int check_level(struct ctl_api *api, const json_t *units, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *level = NULL;
-    const char *newest = find_new_option(units, REQUIREMENTS_REPLICATION),
-               *option = newest ?: find_new_option(units, REQUIREMENTS_RELEASES);
-    const int r = option != NULL ? ctl_api_call(api, "GET", "level", NULL, 0, &level, err) : 0;
+    static const struct {
+        enum requirements_era era;
+        json_int_t level;
+        const char *version;
+    } eras[] = {
+        {REQUIREMENTS_REACH, 15, "3.3.0"},
+        {REQUIREMENTS_REPLICATION, 14, "3.2.0"},
+        {REQUIREMENTS_RELEASES, 13, "3.1.0"},
+    };
 
-    if (option == NULL || (r < 0 && r != -ENOENT) ||
-        ctl_api_number(level, "level") >= (newest != NULL ? LEVEL_REPLICATION : LEVEL_NEW_OPTIONS))
-        return r;
-    return err_set(
-        err, -EPROTO,
-        "%s= requires fleet %s or newer on all machines (fleetctl list-machines shows the older ones)",
-        option, newest != NULL ? "3.2.0" : "3.1.0");
+    for (size_t i = 0; i < ARRAY_SIZE(eras); i++) {
+        _cleanup_(json_decrefp) json_t *level = NULL;
+        const char *option = find_new_option(units, eras[i].era);
+        int r;
+
+        if (option == NULL)
+            continue;
+        r = ctl_api_call(api, "GET", "level", NULL, 0, &level, err);
+        if ((r < 0 && r != -ENOENT) || ctl_api_number(level, "level") >= eras[i].level)
+            return r;
+        return err_set(
+            err, -EPROTO,
+            "%s= requires fleet %s or newer on all machines (fleetctl list-machines shows the older ones)",
+            option, eras[i].version);
+    }
+    return 0;
 }
 
 int change_send(struct ctl_api *api, struct change_request *c, struct err *err)

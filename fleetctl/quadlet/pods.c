@@ -130,7 +130,8 @@ void pods_add_needs(struct unit_file *pod, struct local_file *const *members, si
         _cleanup_(requirements_freep) struct requirements *r = requirements_new(members[i]->file, NULL);
 
         for (size_t j = 0; j < r->service.needs.count; j++)
-            if (!strlist_has(&inside, r->service.needs.items[j]))
+            if (!strlist_has(&inside, r->service.needs.items[j]) &&
+                !strlist_has(&r->service.hidden, r->service.needs.items[j]))
                 add_line(pod, XFLEET_NEEDS, r->service.needs.items[j]);
         add_without_waiting(pod, &r->service.known, &r->service.needs);
         add_without_waiting(pod, &r->service.aliases, &r->service.needs);

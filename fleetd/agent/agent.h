@@ -25,11 +25,12 @@ struct agent_timer {
     uint64_t planned_ms, triggered_ms;
 };
 
-/* The ports of this host on which a copy of a unit with DynamicPort=yes serves its announced ones. */
+/* The ports of this host on which a copy of a unit with DynamicPort=yes serves its announced ones, and
+ * those for AllPorts=yes. 'announced' is a key as in units/service.h. */
 struct agent_ports {
     struct agent_port {
         unsigned announced, port;
-    } items[ANNOUNCED_PORTS_MAX];
+    } items[PORT_KEYS_MAX];
     size_t count;
 };
 

@@ -49,7 +49,8 @@ static const struct feature_level levels[] = {
             "RestrictServices=, PrivatePorts= and private_ports=all; ReplicatedState=; RebootDelaySec=; "
             "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
     [15] = {"3.3.0",
-            "rollouts that judge published URLs, the record of releases, the rollback of an application"},
+            "rollouts that judge published URLs, the record of releases, the rollback of an application; "
+            "AllPorts= and WaitsFor="},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -100,6 +101,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->has_reach)
+        return FEATURE_LEVEL_REACH;
     if (change->defers)
         return FEATURE_LEVEL_DEFERRED_REVISIONS;
     if (change->has_replication)

@@ -164,6 +164,8 @@
 #define FEATURE_LEVEL_URL_VERDICTS 15u
 /* The record of releases, and the rollback of an application (releases/releases.h). */
 #define FEATURE_LEVEL_RELEASE_RECORD 15u
+/* AllPorts= and WaitsFor=. */
+#define FEATURE_LEVEL_REACH 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -4,6 +4,8 @@
 #include "units/quadlet/ports.h"
 
 #include "base/alloc.h"
+#include "units/notation.h"
+#include "units/requirements.h"
 
 bool quadlet_has_own_network(const struct quadlet *quadlet)
 {
@@ -68,6 +70,17 @@ static void take_published_ports(struct service_rules *service, const struct qua
             GROW(service->published, service->published_capacity, service->published_count + 1);
             service->published[service->published_count++] = port;
         }
+}
+
+int quadlet_check_all_ports(const struct requirements *r, struct err *err)
+{
+    if (!r->service.all_ports)
+        return 0;
+    if (r->quadlet == NULL || r->quadlet->kind != QUADLET_CONTAINER || !quadlet_can_publish(r->quadlet))
+        return notation_refuse(r->notation, err,
+                               "`AllPorts=yes` works only for a container with a network of its own: remove "
+                               "it, and name the ports in `Announce=`");
+    return 0;
 }
 
 void quadlet_imply_ports(struct service_rules *rules, const struct quadlet *quadlet,

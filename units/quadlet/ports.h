@@ -18,3 +18,8 @@ char *quadlet_publish_value(const struct service_rules *rules, const struct anno
 /* Adds the ports of PublishPort= to the rules, and marks the private ones among the announced ports. */
 void quadlet_imply_ports(struct service_rules *rules, const struct quadlet *quadlet,
                          const struct unit_file *file);
+
+struct requirements;
+
+/* Refuses AllPorts=yes for a unit to which Podman cannot lead a port of the host. */
+int quadlet_check_all_ports(const struct requirements *r, struct err *err);

@@ -143,6 +143,7 @@ void api_change_describe_options(const struct requirements *requirements, Fleet_
     change->has_names = era >= REQUIREMENTS_NAMES;
     change->has_releases = era >= REQUIREMENTS_RELEASES;
     change->has_replication = era >= REQUIREMENTS_REPLICATION;
+    change->has_reach = era >= REQUIREMENTS_REACH;
 }
 
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,

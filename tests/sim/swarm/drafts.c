@@ -91,13 +91,15 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_SERVICE_ALIAS] = {16, LASTING, 0, {"$service", "alias"}},
     [XFLEET_FLEET_VARIABLES] = {16, ANY, 0, {"no", "yes"}},
     [XFLEET_OPTIONAL_PORTS] = {40, LASTING, 0, {"80", "53/udp"}},
-    /* No kind of unit gets these four. */
+    /* No kind of unit gets these eight. */
     [XFLEET_REPLICATED_STATE] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_SERVES_SITES] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_REBOOT_DELAY] = {MIRROR_SEEDS, 0, 0, {"5s"}},
     [XFLEET_RESTRICT_SERVICES] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_PRIVATE_PORTS] = {MIRROR_SEEDS, 0, 0, {"no"}},
     [XFLEET_VIEWER_PORT] = {MIRROR_SEEDS, 0, 0, {"80"}},
+    [XFLEET_ALL_PORTS] = {MIRROR_SEEDS, 0, 0, {"yes"}},
+    [XFLEET_WAITS_FOR] = {MIRROR_SEEDS, 0, 0, {"$service"}},
     [XFLEET_RELEASED_BY] = {1, ANY, 0, {"ci"}},
     [XFLEET_MIRROR_INTERVAL] = {MIRROR_SEEDS, APP_SERVICE | APP_TEMPLATE, 0, {"2s", "5s", "5s", "10s"}},
     [XFLEET_FAILOVER_MAX_LOSS] = {MIRROR_SEEDS,
