@@ -24,6 +24,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/guards/guards.c fleetctl/compose/guards/guards.h \
 	fleetctl/compose/guards/databases.c \
 	fleetctl/compose/guards/mounts.c \
+	fleetctl/compose/guards/ports.c \
 	fleetctl/compose/guards/secrets.c \
 	fleetctl/compose/guards/services.c \
 	fleetctl/compose/guards/settings.c \
@@ -35,6 +36,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \
 	fleetctl/compose/survey.c fleetctl/compose/survey.h \
+	fleetctl/compose/trial.c fleetctl/compose/trial.h \
 	fleetctl/compose/volumes.c fleetctl/compose/volumes.h \
 	fleetctl/convert/build.c fleetctl/convert/build.h \
 	fleetctl/convert/caddy.c fleetctl/convert/caddy.h \

@@ -470,6 +470,11 @@ components:
             and has a timer that starts it, unless it is a running daemon; this stops no run. The update of a running unit is refused
             (400) if the new MachineID= and MachineMetadata= match no registered machine while the current ones do, or if an
             instance would fit on no machine because of a larger reservation or stricter placement rules.
+        expectedData:
+          $ref: Strings
+          description: >-
+            Up to 256 volumes of the unit that should exist already, each as volume:NAME. The response names the missing ones in
+            absentData, and the change is made all the same. Versions before 3.3.0 ignore it.
         folder:
           $ref: Count
           description: The index of the unit's directory in folders, from 0. A unit belongs to the directory that it was last applied from.
@@ -490,6 +495,7 @@ components:
           description: For example about a Needs= that no unit provides, or a global unit whose announced port is taken on a machine.
         lacksServiceNetwork: {type: boolean, description: "The unit is a container with Needs= and no Network=, and the cluster has no service network."}
         missesData: {type: boolean, description: "A machine has data of a name that the sticky unit uses, and the unit may start elsewhere. A warning names the machine."}
+        absentData: {$ref: Strings, description: "The names in expectedData that no home has, and of which no machine that responds has data."}
         taken: {type: boolean, description: "The request takes the unit from another application. A warning names both."}
         directory: {type: string, description: "With apply and without folder, if the unit changes: the directory of its application."}
         releaseNumber: {$ref: Count, description: "With apply: the release of its application that has changed or added the unit."}

@@ -65,13 +65,15 @@ void apply_report_end_with(struct ctl *ctl, json_t *members, int code)
     json_decref(TAKE_PTR(ctl->results));
 }
 
-void apply_report_end(struct ctl *ctl, const struct change_request *change, int code)
+void apply_report_end(struct ctl *ctl, const struct change_request *change, json_t *notes, int code)
 {
     _cleanup_(json_decrefp) json_t *members = NULL;
 
     if (ctl->results == NULL)
         return;
     members = json_pack("{s:n, s:n, s:[]}", "changed", "version", "units");
+    if (notes != NULL)
+        json_object_set(members, "notes", notes);
     if (change != NULL)
         add_units(members, ctl, change);
     apply_report_end_with(ctl, members, code);

@@ -297,6 +297,14 @@ static int send_change(struct apply_request *request, struct ctl *ctl, struct ch
     return apply_source_place_refusal(request->source, r, err);
 }
 
+static int check_trial(struct apply_request *request, const json_t *replies, bool is_dry_run, struct err *err)
+{
+    struct apply_source *source = request->source;
+
+    return source->type->check_trial != NULL ? source->type->check_trial(source, replies, is_dry_run, err)
+                                             : 0;
+}
+
 /* Sends the one dry run that precedes a change, if anything needs its response, and adds that to 'replies'.
  * Announces the units that --prune is about to destroy, and adds them to 'pruned'. 'warns': prints the
  * cluster's warnings, too. */
@@ -309,8 +317,10 @@ static int try_first(struct apply_request *request, struct ctl *ctl, bool warns,
     struct change_request dry = {
         .units = units, .more = request->change.more, .dry_run = true, .replies = replies};
     const int r = is_checked || ctl->options.prune || warns ? send_change(request, ctl, &dry, err) : 0;
-    const int refusal = request->is_strict ? check_taken(request, ctl, replies, err) : 0;
+    int refusal = request->is_strict ? check_taken(request, ctl, replies, err) : 0;
 
+    if (r >= 0 && refusal == 0)
+        refusal = check_trial(request, replies, false, err);
     if (refusal < 0)
         return refusal;
     JSON_FOREACH (unit, replies)
@@ -427,8 +437,9 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     if (ctl_api_flag(request->change.more, "prune") &&
         json_array_size(request->change.replies) == json_array_size(request->units))
         json_array_extend(request->change.replies, pruned);
-    return r == 0 && dry_run && request->is_strict ? check_taken(request, ctl, request->change.replies, err)
-                                                   : r;
+    if (r == 0 && dry_run && request->is_strict)
+        r = check_taken(request, ctl, request->change.replies, err);
+    return r == 0 && dry_run ? check_trial(request, request->change.replies, true, err) : r;
 }
 
 /* ---- a dry run ---- */

@@ -12,8 +12,10 @@
 
 void apply_source_free(struct apply_source *source)
 {
-    if (source != NULL)
-        source->type->free(source);
+    if (source == NULL)
+        return;
+    json_decref(source->notes);
+    source->type->free(source);
 }
 
 const char *apply_source_title(struct apply_source *source, const struct local_file *unit)
@@ -53,7 +55,7 @@ static void print_finding(struct apply_source *source, const struct finding *fin
     if ((finding->overruled_by & consents & CONSENT_UPDATE_CREDENTIALS) != 0)
         return;
     if (place != NULL && finding->severity != SEVERITY_REMARK)
-        strbuf_addf(&line, "%s: ", place);
+        strbuf_addf(&line, "%s%s: ", place, finding->also ?: "");
     strbuf_add(&line, finding->what);
     if (has_remedy)
         strbuf_addf(&line, ": %s", finding->remedy);

@@ -49,6 +49,10 @@ struct apply_source_type {
     /* Sends: a copy of the request's units that a dry run can accept. The caller owns it. */
     json_t *(*trial_units)(struct apply_source *source, const json_t *units);
 
+    /* Sends: looks at the replies to the dry run, and reports its findings. Fails with a text if the request
+     * must not be sent. 'is_dry_run': no change follows. May be NULL. */
+    int (*check_trial)(struct apply_source *source, const json_t *trial, bool is_dry_run, struct err *err);
+
     /* Sends: stores what the units need, right before them. 'trial' has the replies to their dry run. */
     int (*store)(struct apply_source *source, struct apply_request *request, const json_t *trial,
                  struct err *err);
@@ -68,6 +72,7 @@ struct apply_source {
     struct ctl *ctl;
     bool is_refused;    /* It has reported an error that the user has not overruled. */
     bool is_incomplete; /* A request of its comparison has failed. */
+    json_t *notes;      /* The member "notes" of the JSON output; NULL: the source has none. */
 };
 
 void apply_source_free(struct apply_source *source);

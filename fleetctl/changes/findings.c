@@ -17,6 +17,7 @@ void findings_add(struct findings *findings, const struct finding *finding)
     copy.unit = xstrdup(finding->unit);
     copy.option = xstrdup(finding->option);
     copy.value = xstrdup(finding->value);
+    copy.also = xstrdup(finding->also);
     copy.what = xstrdup(finding->what);
     copy.remedy = xstrdup(finding->remedy);
     GROW(findings->items, findings->capacity, findings->count + 1);
@@ -31,6 +32,7 @@ void findings_done(struct findings *findings)
         free((char *)finding->unit);
         free((char *)finding->option);
         free((char *)finding->value);
+        free((char *)finding->also);
         free((char *)finding->what);
         free((char *)finding->remedy);
     }

@@ -27,6 +27,7 @@ struct finding {
     const char *unit;      /* NULL: it is about the source as a whole. */
     const char *option;    /* NULL: it is about the unit as a whole. */
     const char *value;     /* Which line of that option; NULL: any. */
+    const char *also;      /* It follows the place, and names others that have the same line; or NULL. */
     const char *what;
     const char *remedy; /* NULL: there is none. */
 };

@@ -77,7 +77,9 @@ static struct edit_secret describe(struct compose *c, const json_t *stored,
     const char *unset = credential->unset;
 
     return (struct edit_secret){.unit = compose_unit_name(credential->service),
+                                .service = credential->service->node->key,
                                 .target = credential->target,
+                                .place = project_where(p, credential->at),
                                 .gap = find_gap(c, credential),
                                 .unset = unset,
                                 .record = record_of(p, credential),
@@ -92,8 +94,7 @@ static struct edit_secret describe(struct compose *c, const json_t *stored,
 void compose_credentials_find(struct compose *c)
 {
     struct project *p = &c->project;
-    _cleanup_(json_decrefp) json_t *stored =
-        name_map_count(&p->credentials) > 0 ? compose_get(c, "credentials", "credentials") : NULL;
+    const json_t *stored = name_map_count(&p->credentials) > 0 ? compose_stored_credentials(c) : NULL;
 
     NAME_MAP_FOREACH (struct project_credential, credential, &p->credentials) {
         const char *name = name_map_name(credential);

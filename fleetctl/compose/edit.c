@@ -61,6 +61,16 @@ bool edit_has_writer(const struct name_map *units, const char *data)
     return false;
 }
 
+bool edit_takes_port(const struct compose_unit *new, unsigned port)
+{
+    const struct quadlet *quadlet = new->rules->quadlet;
+
+    for (size_t i = 0; i < quadlet->port_count; i++)
+        if (!quadlet->ports[i].udp && quadlet->ports[i].first <= port && port <= quadlet->ports[i].last)
+            return true;
+    return false;
+}
+
 bool edit_secret_differs(const struct edit_secret *secret)
 {
     return secret->is_stored && secret->gap == NULL && !name_set_has(&secret->equal, name_map_name(secret));

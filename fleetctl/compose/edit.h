@@ -36,7 +36,8 @@ struct edit_left_data {
 
 /* A secret of the file. */
 struct edit_secret {
-    const char *unit, *target;
+    const char *unit, *service, *target;
+    const char *place;     /* Its file and line. */
     const char *gap;       /* Why this computer does not have the value; NULL: it has. */
     const char *unset;     /* This variable of it is not set; NULL: all are. */
     const char *record;    /* Its value of RECORD_SECRET. */
@@ -68,11 +69,16 @@ struct edit_twin {
     const char *place;
 };
 
+/* Where the proxies of "publish" have the ports 80 and 443. */
+enum edit_proxies { PROXIES_NOWHERE, PROXIES_ON_SOME_MACHINES, PROXIES_ON_ALL_MACHINES };
+
 struct edit {
     const char *project;
     const struct name_set *merged; /* The further Compose files of the command. */
     bool is_offline;               /* No cluster was asked. */
     bool is_forced;                /* The user has given --force, which settles the claims. */
+    bool needs_proxies;            /* A service of the file has a URL. */
+    enum edit_proxies proxies;     /* Known only if a changed unit has one of their ports. */
 
     struct name_map before, after; /* Unit name -> struct compose_unit */
     struct name_map left;          /* Any key -> struct edit_left_data */
@@ -98,6 +104,12 @@ bool edit_changes(const struct compose_unit *old);
 
 /* Whether one of the project's units in 'units', which is 'before' or 'after', writes the data. */
 bool edit_has_writer(const struct name_map *units, const char *data);
+
+#define PORT_HTTP  80u
+#define PORT_HTTPS 443u
+
+/* Whether a unit after the edit has this TCP port of its host. */
+bool edit_takes_port(const struct compose_unit *new, unsigned port);
 
 /* Whether the cluster's credential of the secret's name has another value. */
 bool edit_secret_differs(const struct edit_secret *secret);

@@ -25,6 +25,7 @@ static struct draft *find_service(struct project *p, const char *name)
 static struct position find_position(const struct draft *d, const char *option, const char *value)
 {
     const struct project_credential *credential = NULL;
+    const struct position *line;
     const struct node *key;
 
     if (option == NULL)
@@ -33,6 +34,9 @@ static struct position find_position(const struct draft *d, const char *option, 
         credential = name_map_get(&d->project->credentials, value);
     if (credential != NULL)
         return credential->at;
+    line = value != NULL ? name_map_get(&d->places, project_text(d->project, "%s=%s", option, value)) : NULL;
+    if (line != NULL)
+        return *line;
     key = compose_key_of(option) != NULL ? node_child(d->node, compose_key_of(option))
                                          : draft_fleet_key(d, option);
     return key != NULL ? key->at : d->node->at;

@@ -17,6 +17,7 @@
 #include "fleetctl/compose/notation.h"
 #include "fleetctl/compose/places.h"
 #include "fleetctl/compose/survey.h"
+#include "fleetctl/compose/trial.h"
 #include "fleetctl/compose/volumes.h"
 #include "fleetctl/convert/load.h"
 #include "fleetctl/convert/placeholders.h"
@@ -78,6 +79,13 @@ static const struct unit_file *find_stored(struct project *p, const char *name)
     return unit != NULL ? unit->file : NULL;
 }
 
+static bool has_credential(struct project *p, const char *name)
+{
+    const json_t *stored = compose_stored_credentials(CONTAINER_OF(p, struct compose, project));
+
+    return streq(ctl_api_text(ctl_api_find(stored, "name", name), "state"), "set");
+}
+
 /* Reports the findings of these guards, unless the edit is incomplete. */
 static void judge(struct compose *c, enum guards_phase phase)
 {
@@ -85,7 +93,7 @@ static void judge(struct compose *c, enum guards_phase phase)
 
     if (c->result == 0)
         guards_judge(&c->edit, phase, &findings);
-    apply_source_report(&c->source, &findings);
+    compose_report(c, &findings);
 }
 
 /* Prints its notes, with the name of each variable that a placeholder stands for. Returns whether the result
@@ -110,6 +118,9 @@ static bool convert(struct compose *c, const char *path)
         print_warning("%s", placeholders_show(p, warning->name));
     NAME_SET_FOREACH (blocker, &p->blockers)
         print_error("Error: %s", placeholders_show(p, blocker->name));
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        NAME_SET_FOREACH (name, &d->note_names)
+            compose_list_note(c, name->name, d);
     c->edit.project = p->name;
     compose_credentials_find(c);
     compose_keep_volumes(c);
@@ -231,6 +242,7 @@ static void complete(struct apply_source *source, struct apply_request *request)
 {
     const struct edit *edit = &compose_of(source)->edit;
 
+    compose_expect_volumes(compose_of(source), request->units);
     NAME_MAP_FOREACH (struct compose_unit, old, &edit->before)
         if (edit_is_orphan(edit, old))
             json_array_append_new(request->units, json_pack("{s:s, s:b}", "name", old->name, "destroy", 1));
@@ -288,6 +300,7 @@ static void free_source(struct apply_source *source)
     struct compose *c = compose_of(source);
 
     edit_done(&c->edit);
+    json_decref(c->credentials);
     name_set_done(&c->missing);
     name_set_done(&c->changed);
     name_set_done(&c->released);
@@ -306,6 +319,7 @@ static const struct apply_source_type compose_type = {
     .compare = compare,
     .complete = complete,
     .trial_units = trial_units,
+    .check_trial = compose_check_trial,
     .store = store,
     .print_plan = print_plan,
     .tidy = tidy,
@@ -316,13 +330,14 @@ struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cl
 {
     struct compose *c = NEW0(struct compose);
 
-    c->source = (struct apply_source){.type = &compose_type, .ctl = ctl};
+    c->source = (struct apply_source){.type = &compose_type, .ctl = ctl, .notes = json_array()};
     c->ctl = ctl;
     c->cluster = cluster;
     c->project = (struct project){.is_direct = true,
                                   .notation = &compose_notation,
                                   .preview = ctl->options.as,
                                   .find_stored = find_stored,
+                                  .has_credential = has_credential,
                                   .recipes = builds_recipes(ctl),
                                   .skips_builds = ctl->options.no_build};
     c->edit = (struct edit){

@@ -43,7 +43,35 @@ struct compose_unit *compose_stored(struct compose *c, const char *name)
     return unit;
 }
 
+const json_t *compose_stored_credentials(struct compose *c)
+{
+    if (c->credentials == NULL)
+        c->credentials = compose_get(c, "credentials", "credentials");
+    return c->credentials;
+}
+
 const char *compose_unit_name(const struct draft *service)
 {
     return project_text(service->project, "%s%s.service", service->name, service->has_replicas ? "@" : "");
+}
+
+void compose_list_note(struct compose *c, const char *name, const struct draft *service)
+{
+    json_array_append_new(c->source.notes, json_pack("{s:s, s:s}", "name", name, "service",
+                                                     service != NULL ? service->node->key : ""));
+}
+
+static const struct draft *service_of(struct project *p, const char *unit)
+{
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        if (unit != NULL && streq(compose_unit_name(d), unit))
+            return d;
+    return NULL;
+}
+
+void compose_report(struct compose *c, const struct findings *findings)
+{
+    apply_source_report(&c->source, findings);
+    for (size_t i = 0; i < findings->count; i++)
+        compose_list_note(c, findings->items[i].check, service_of(&c->project, findings->items[i].unit));
 }

@@ -21,6 +21,7 @@ struct compose {
     const char *place;             /* The file, as checkout_directory_name() names it. */
     const char *suffix; /* "/PROJECT" or "/PROJECT/PREVIEW": the rest of the application's directory. */
     struct edit edit;
+    json_t *credentials;              /* The cache of compose_stored_credentials(). */
     struct name_set missing, changed; /* The credentials that are to be set. */
     struct name_set released;         /* The units that the dry run would change or destroy. */
 };
@@ -35,5 +36,14 @@ json_t *compose_get(struct compose *c, const char *path, const char *key);
 /* The newest revision of a unit, read once; NULL: there is none. */
 struct compose_unit *compose_stored(struct compose *c, const char *name);
 
+/* The cluster's list, read once. NULL: none is asked, or 'result' is set. */
+const json_t *compose_stored_credentials(struct compose *c);
+
 /* "shop-web.service", or "shop-web@.service" for a service with replicas. */
 const char *compose_unit_name(const struct draft *service);
+
+/* Adds to the notes in the JSON output. 'service' is NULL for a note about the whole file. */
+void compose_list_note(struct compose *c, const char *name, const struct draft *service);
+
+/* Prints the findings, and adds them to those notes. */
+void compose_report(struct compose *c, const struct findings *findings);

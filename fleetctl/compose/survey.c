@@ -61,11 +61,32 @@ static void find_left(struct compose *c, const struct compose_unit *new)
     find_left_by(c, project_text(&c->project, "%s@1.service", new->stem));
 }
 
+/* ---- the proxies ---- */
+
+#define PROXY_SERVICE "publish-proxy"
+
+static enum edit_proxies find_proxies(struct compose *c)
+{
+    _cleanup_(json_decrefp) json_t *services = compose_get(c, "services", "services"), *machines = NULL;
+    const json_t *proxy = ctl_api_find(services, "name", PROXY_SERVICE);
+
+    if (proxy == NULL)
+        return PROXIES_NOWHERE;
+    machines = compose_get(c, "machines", "machines");
+    JSON_FOREACH (machine, machines)
+        if (streq(ctl_api_text(machine, "state"), "ready") &&
+            ctl_api_find(json_object_get(proxy, "instances"), "machineID", ctl_api_text(machine, "id")) ==
+                NULL)
+            return PROXIES_ON_SOME_MACHINES;
+    return PROXIES_ON_ALL_MACHINES;
+}
+
 /* ---- all facts ---- */
 
 void compose_survey(struct compose *c)
 {
     struct project *p = &c->project;
+    bool takes_web_port = false;
 
     compose_find_application(c);
     edit_find_successors(&c->edit);
@@ -74,8 +95,11 @@ void compose_survey(struct compose *c)
         if (new->is_kept)
             continue;
         find_left(c, new);
+        takes_web_port |= edit_takes_port(new, PORT_HTTP) || edit_takes_port(new, PORT_HTTPS);
         if (p->preview != NULL)
             new->original = compose_stored(c, project_strip(p, project_prefixed(p, ""), new->name, ""));
     }
+    c->edit.needs_proxies = p->needs_proxies;
+    c->edit.proxies = takes_web_port ? find_proxies(c) : PROXIES_NOWHERE;
     compose_credentials_compare(c);
 }

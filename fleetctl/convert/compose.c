@@ -218,6 +218,7 @@ void compose_done(struct project *p)
     name_map_done(&p->variables, NULL);
     name_map_done(&p->passwords, NULL);
     name_map_done(&p->placeholders, NULL);
+    name_map_done(&p->noted_lines, NULL);
     name_map_done(&p->services, draft_done);
     name_map_done(&p->volumes, draft_done);
     name_map_done(&p->proxies, draft_done);

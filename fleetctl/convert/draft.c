@@ -20,6 +20,8 @@ void draft_done(void *draft)
 
     for (size_t i = 0; i < DRAFT_SECTION_COUNT; i++)
         name_set_done(&d->lines[i]);
+    name_map_done(&d->places, NULL);
+    name_set_done(&d->note_names);
     name_map_done(&d->environment, NULL);
     name_set_done(&d->host_names);
     name_set_done(&d->ports);
@@ -49,20 +51,57 @@ void draft_add_input(struct draft *d, const char *path, const char *value)
         strlist_take(&d->inputs, xasprintf("%zu:%s %zu:%s\n", strlen(path), path, strlen(value), value));
 }
 
+/* What the user is told of one line, for all services that have it. */
+struct noted_line {
+    const char *service, *text;
+    struct sharers sharers;
+};
+
+/* 'service' is NULL if the note names none. */
+static const char *place_note(struct project *p, struct position at, const char *service, const char *text)
+{
+    if (service != NULL)
+        text = project_text(p, "service %s: %s", service, text);
+    return project_keep(p, utf8_plain(project_text(p, "%s: %s", project_where(p, at), text), NOTE_MAX));
+}
+
+static void tell(struct project *p, enum note_kind kind, struct position at, const char *service,
+                 const char *text)
+{
+    struct name_set *notes = kind == NOTE_BLOCKER   ? &p->blockers
+                             : kind == NOTE_WARNING ? &p->warnings
+                                                    : &p->remarks;
+    struct noted_line *line =
+        NAME_MAP_ENSURE(&p->noted_lines, project_text(p, "%d %s %s", (int)kind, project_where(p, at), text),
+                        struct noted_line);
+
+    if (line->service != NULL && service != NULL) {
+        name_set_remove(notes, line->text);
+        service = project_text(p, "%s%s", line->service, project_share(p, &line->sharers, service));
+    } else {
+        line->service = service;
+    }
+    line->text = place_note(p, at, service, text);
+    name_set_add(notes, line->text);
+}
+
 void draft_add_note(struct draft *d, enum note_kind kind, struct position at, const char *text)
 {
     struct project *p = d->project;
+    const bool names_service =
+        p->is_direct && d->node != NULL && name_map_get(&p->services, d->node->key) == d;
+    const char *service = names_service ? d->node->key : NULL;
+    const bool is_new =
+        name_set_add(&d->lines[IN_COMMENT], project_text(p, "# %s%s.", kind == NOTE_BLOCKER ? "ERROR: " : "",
+                                                         place_note(p, at, service, text)));
 
-    if (p->is_direct && d->node != NULL && name_map_get(&p->services, d->node->key) == d)
-        text = project_text(p, "service %s: %s", d->node->key, text);
-    text = project_keep(p, utf8_plain(project_text(p, "%s: %s", project_where(p, at), text), NOTE_MAX));
-    if (kind != NOTE_COMMENT)
-        name_set_add(kind == NOTE_BLOCKER   ? &p->blockers
-                     : kind == NOTE_WARNING ? &p->warnings
-                                            : &p->remarks,
-                     text);
-    name_set_add(&d->lines[IN_COMMENT],
-                 project_text(p, "# %s%s.", kind == NOTE_BLOCKER ? "ERROR: " : "", text));
+    if (kind != NOTE_COMMENT && (is_new || service == NULL))
+        tell(p, kind, at, service, text);
+}
+
+void draft_name_note(struct draft *d, const char *name)
+{
+    name_set_add(&d->note_names, name);
 }
 
 void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
@@ -87,6 +126,12 @@ static bool reveals_password(struct draft *d, struct position at, const char *op
     return true;
 }
 
+static void add_line(struct draft *d, struct position at, enum draft_section section, const char *line)
+{
+    if (name_set_add(&d->lines[section], line))
+        *NAME_MAP_ENSURE(&d->places, line, struct position) = at;
+}
+
 void draft_add(struct draft *d, struct position at, enum draft_section section, const char *option,
                const char *value)
 {
@@ -97,7 +142,7 @@ void draft_add(struct draft *d, struct position at, enum draft_section section, 
                      "the value for `%s=` is empty, has a control character, or ends in a blank or backslash",
                      option);
     else if (project_spend(d->project, at, strlen(value)))
-        name_set_add(&d->lines[section], project_text(d->project, "%s=%s", option, value));
+        add_line(d, at, section, project_text(d->project, "%s=%s", option, value));
 }
 
 /* The generator copies values into ExecStart=, where systemd would expand variables. Takes over 'text'. */

@@ -22,6 +22,8 @@ struct draft {
     struct node *node;
     const char *name;                           /* "shop-db" */
     struct name_set lines[DRAFT_SECTION_COUNT]; /* IN_OWN is [Container] or [Volume]. */
+    struct name_map places;                     /* Such a line -> struct position: the key that it is from */
+    struct name_set note_names;                 /* draft_name_note() */
     /* Of a service: one that must be on the same machine, or NULL. Of a volume: its first user. */
     struct draft *peer;
 
@@ -29,7 +31,7 @@ struct draft {
     struct draft *writer;    /* A service that writes it, and no job if possible; NULL: all only read it. */
     const char *target;      /* The path at which 'peer' mounts it; NULL: it is a single file. */
     const char *docker_name; /* Of a named volume; otherwise NULL. */
-    bool has_owner, is_imported;
+    bool has_owner, is_imported, is_external;
 
     /* Only for services. */
     struct name_map environment;    /* Name -> struct variable */
@@ -92,6 +94,10 @@ void draft_note(struct draft *d, enum note_kind kind, struct position at, const 
 
 /* The same for a text that surely has no password. draft_note() masks all that looks like one. */
 void draft_add_note(struct draft *d, enum note_kind kind, struct position at, const char *text);
+
+/* Gives the warning that the caller adds a name, by which programs know it. Each name has a row in the
+ * manual's "Differences from Docker Compose". */
+void draft_name_note(struct draft *d, const char *name);
 
 /* The service that stands for all that share a machine with 'd'; and a way to make two services share one. */
 struct draft *draft_anchor(struct draft *d);

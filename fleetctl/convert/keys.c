@@ -415,7 +415,8 @@ void keys_convert_volume(struct draft *d)
     struct node *external = node_get(p, d->node, "external"), *driver = node_get(p, d->node, "driver");
     const char *name = node_get_text(p, d->node, "name"), *default_name = "", *source = NULL;
 
-    if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)) && name[0] == '\0')
+    d->is_external = external != NULL && (external->kind == NODE_MAP || node_is_true(p, external));
+    if (d->is_external && name[0] == '\0')
         name = external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key;
     if (d->node != NULL) {
         default_name = project_text(p, "%s_%s", p->docker_name, d->node->key);

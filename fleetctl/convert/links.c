@@ -171,11 +171,13 @@ void links_add_published(struct draft *d, struct node *item)
                    "ports: only a machine with the address %s can run %s: %s `MachineID=`, or remove the "
                    "address from `PublishPort=`",
                    address, d->node->key, can_stay(d) ? "keep" : "add");
-    else if (p->needs_proxies && matches_any(host, "80 443") && !str_has_suffix(target, "/udp"))
-        draft_note(d, NOTE_WARNING, item->at,
-                   "ports: the cluster's proxies have the port %s, so %s cannot run on their machines: "
-                   "choose another port",
-                   host, d->node->key);
+    else if (!p->is_direct && p->needs_proxies && matches_any(host, "80 443") &&
+             !str_has_suffix(target, "/udp"))
+        draft_note(
+            d, NOTE_WARNING, item->at,
+            "ports: the cluster's proxies have the port %s, so %s cannot run on their machines: they take "
+            "over HTTPS and the certificates, so remove the entry, or choose another port",
+            host, d->node->key);
     else if (p->urls != NULL && p->urls->count > 0 && d->is_server && !matches_any(address, "127.* *::1*"))
         draft_note(d, NOTE_WARNING, item->at,
                    "ports opens %s to the internet: remove PublishPort=, unless clients outside of the "

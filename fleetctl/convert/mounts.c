@@ -152,6 +152,17 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
     return why;
 }
 
+static void note_read_only(struct draft *d, const struct mount *m)
+{
+    const bool may_be_written = !matches_any(m->target, ONLY_READ);
+
+    if (may_be_written)
+        draft_name_note(d, "read-only-copy");
+    draft_note(d, may_be_written ? NOTE_WARNING : NOTE_COMMENT, m->at,
+               "%s is sent %s, and becomes read-only: if the container writes to it, use a named volume",
+               m->source, d->project->is_direct ? "to the machines" : "with the unit");
+}
+
 static void add_files(struct draft *d, const struct mount *m)
 {
     const char *to = project_text(d->project, "files%s",
@@ -166,10 +177,7 @@ static void add_files(struct draft *d, const struct mount *m)
     if (why != NULL)
         draft_note(d, NOTE_BLOCKER, m->at, "%s" AND_CONVERT_AGAIN, why);
     else if (!m->is_read_only)
-        draft_note(d, matches_any(m->target, ONLY_READ) ? NOTE_COMMENT : NOTE_WARNING, m->at,
-                   "%s is sent %s, and becomes read-only: if the container writes to it, use a "
-                   "named volume",
-                   m->source, d->project->is_direct ? "to the machines" : "with the unit");
+        note_read_only(d, m);
 }
 
 /* ---- volumes ---- */

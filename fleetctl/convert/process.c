@@ -111,24 +111,37 @@ static void read_environment_file(struct draft *d, struct node *item)
                    path);
 }
 
-/* A name without a value takes that of the shell or of .env. Compose leaves it out if these have none, but a
- * stored unit must not lose a variable because another computer applies the file. */
-static const char *inherited_value(struct draft *d, const char *name)
+/* Whether the cluster has a value for the service's variable. An empty password is none. */
+static bool is_stored(struct draft *d, const char *name)
 {
     struct project *p = d->project;
     _cleanup_(strlist_done) struct strlist stored = {0};
-    const char *value = variable_get(p, name);
-    bool is_needed = value != NULL || password_is_name(name) || secrets_find_stored(d, name) != NULL;
+    const char *prefix = project_text(p, "%s=", name);
 
-    if (!p->is_direct)
-        return value;
     if (d->stored != NULL)
         quadlet_list(d->stored, "Container", "Environment", &stored);
     for (size_t i = 0; i < stored.count; i++)
-        is_needed |= str_has_prefix(stored.items[i], name) && stored.items[i][strlen(name)] == '=';
-    if (!is_needed)
+        if (str_has_prefix(stored.items[i], prefix) &&
+            !(password_is_name(name) && streq(stored.items[i], prefix)))
+            return true;
+    return secrets_find_stored(d, name) != NULL ||
+           (password_is_name(name) && p->has_credential(p, secrets_new_name(d, name)));
+}
+
+/* A name without a value takes that of the shell or of .env. Compose leaves it out if these have none, but a
+ * service must not lose the cluster's value because another computer applies the file. */
+static const char *inherited_value(struct draft *d, const char *name)
+{
+    struct project *p = d->project;
+    const char *value = variable_get(p, name);
+
+    if (!p->is_direct)
+        return value;
+    if ((value != NULL && value[0] != '\0') || is_stored(d, name))
+        return variable_hide(p, name, value, false);
+    if (value == NULL || password_is_name(name))
         name_set_add(&p->defaulted, name);
-    return is_needed ? variable_hide(p, name, value, false) : NULL;
+    return value;
 }
 
 void process_read_variables(struct draft *d)

@@ -65,6 +65,16 @@ const char *project_path(struct project *p, const char *path)
     return path[0] == '/' ? path : project_text(p, "%s%s", p->directory, path + (has_dot ? strlen("./") : 0));
 }
 
+const char *project_share(struct project *p, struct sharers *sharers, const char *service)
+{
+    enum { NAMED_MAX = 4 };
+
+    if (++sharers->count > NAMED_MAX)
+        return project_text(p, " (also %s and %zu more)", sharers->names, sharers->count - NAMED_MAX);
+    sharers->names = sharers->count > 1 ? project_text(p, "%s, %s", sharers->names, service) : service;
+    return project_text(p, " (also %s)", sharers->names);
+}
+
 const char *project_real_path(struct project *p, const char *path)
 {
     _cleanup_(project_file_done) struct project_file file = {0};

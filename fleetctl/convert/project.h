@@ -58,6 +58,12 @@ struct project_credential {
     struct position at;
 };
 
+/* The further services that share one line of a file, as through a YAML anchor. All zero is none. */
+struct sharers {
+    const char *names; /* Of the first few. */
+    size_t count;
+};
+
 struct project {
     /* The caller sets these. 'read' takes a path from project_path(), and returns 0 or a negative errno. */
     int (*read)(const char *path, size_t size_max, struct project_file *ret);
@@ -79,6 +85,7 @@ struct project {
     bool skips_builds;               /* --no-build */
     const char *preview;             /* The name of --as, or NULL. */
     const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
+    bool (*has_credential)(struct project *p, const char *name);
 
     /* The results. */
     const char *error;
@@ -118,6 +125,7 @@ struct project {
     struct name_map volumes;    /* Name or path in the Compose file -> struct draft */
     struct name_set names;      /* The results of project_name(), with their kinds. */
     struct name_map placeholders;
+    struct name_map noted_lines; /* Kind, place and text of a note -> struct noted_line */
     struct strlist texts;
     size_t expanded_size, copied_size;
 };
@@ -140,6 +148,9 @@ char *project_keep(struct project *p, char *text);
 #define project_spell(p, marked) project_keep(p, notation_text((p)->notation, marked))
 const char *project_where(struct project *p, struct position at);
 const char *project_path(struct project *p, const char *path); /* For a path in the Compose file. */
+
+/* Adds a service. Returns the words that follow the name of the line's first one: " (also db, cache)". */
+const char *project_share(struct project *p, struct sharers *sharers, const char *service);
 
 /* The path without links. NULL: this computer has no such file. */
 const char *project_real_path(struct project *p, const char *path);

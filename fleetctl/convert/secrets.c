@@ -39,6 +39,16 @@ const char *secrets_outline(struct project *p, const char *text)
     return streq(masked, text) ? "***" : masked;
 }
 
+const char *secrets_new_name(const struct draft *d, const char *target)
+{
+    struct project *p = d->project;
+    const char *suffix = project_strip(p, "/run/secrets/", target, "");
+
+    return project_text(p, "%s.%.130s", d->name,
+                        suffix[strspn(suffix, WORD_CHARACTERS ".-")] == '\0' ? suffix
+                                                                             : project_label(p, suffix));
+}
+
 static bool is_taken(const struct project *p, const char *name, const struct project_credential *source)
 {
     const struct project_credential *other = name_map_get(&p->credentials, name);
@@ -51,8 +61,7 @@ const char *secrets_add(struct draft *d, struct position at, const char *target,
                         struct project_credential source)
 {
     struct project *p = d->project;
-    const char *text = source.value, *credential = secrets_find_stored(d, target),
-               *suffix = project_strip(p, "/run/secrets/", target, "");
+    const char *text = source.value, *credential = secrets_find_stored(d, target);
 
     if (!p->is_direct)
         return password_credential(p, name, source);
@@ -64,9 +73,7 @@ const char *secrets_add(struct draft *d, struct position at, const char *target,
     source.at = at;
     /* A converted application keeps its credentials, which services share while their values are equal. */
     if (credential == NULL || is_taken(p, credential, &source))
-        credential = project_text(
-            p, "%s.%.130s", d->name,
-            suffix[strspn(suffix, WORD_CHARACTERS ".-")] == '\0' ? suffix : project_label(p, suffix));
+        credential = secrets_new_name(d, target);
     if (is_taken(p, credential, &source))
         project_fail(p, at, "two secrets of %s would be the credential %s: rename one", d->node->key,
                      credential);

@@ -18,3 +18,6 @@ const char *secrets_add(struct draft *d, struct position at, const char *target,
 
 /* What is public of a secret text: "postgres://shop:***@db", or "***". */
 const char *secrets_outline(struct project *p, const char *text);
+
+/* The credential that a direct conversion makes for a variable or a file: "shop-db.POSTGRES_PASSWORD". */
+const char *secrets_new_name(const struct draft *d, const char *target);

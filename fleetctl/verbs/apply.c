@@ -220,7 +220,8 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
     apply_report_begin(ctl);
     for (size_t i = 0; i < ARRAY_SIZE(stages) && code == CTL_EXIT_DONE; i++)
         code = stages[i](&apply);
-    apply_report_end(ctl, apply.is_accepted ? &apply.request.change : NULL, code);
+    apply_report_end(ctl, apply.is_accepted ? &apply.request.change : NULL, apply.request.source->notes,
+                     code);
     apply_request_done(&apply.request);
     return code;
 }

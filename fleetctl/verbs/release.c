@@ -226,6 +226,6 @@ int verb_release(struct ctl *ctl, const struct strlist *args)
     is_accepted = code == CTL_EXIT_DONE;
     if (is_accepted)
         code = ctl->options.dry_run ? apply_outcome_print_plan(ctl, &release.request) : follow(&release);
-    apply_report_end(ctl, is_accepted ? &release.request.change : NULL, code);
+    apply_report_end(ctl, is_accepted ? &release.request.change : NULL, NULL, code);
     return code;
 }

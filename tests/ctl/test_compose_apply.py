@@ -89,7 +89,7 @@ def test_compose_file_of_the_guide_is_valid(b: Bench) -> None:
 def test_compose_errors_name_the_line_and_the_key(b: Bench) -> None:
     for key, why in (("user: ${WHO}", "the variable WHO is not set"), ("command: run $WHAT", "${WHAT:-DEFAULT}"),
                      ("environment: {DB_USER: $WHO}", "service web: DB_USER has no value"),
-                     ("environment: [DB_PASSWORD]", "fleetctl set-credential shop-web.DB_PASSWORD"),
+                     ("environment: [DB_PASSWORD=$DB_PASSWORD]", "fleetctl set-credential shop-web.DB_PASSWORD"),
                      ("volumes: ['./src:/www']", "add :ro to send them"), ("volumes: ['./dist:/www:ro']", "does not exist"),
                      ("environment: {PASSWORD: $NO_PASSWORD}", "${NO_PASSWORD:-} if it may be empty"),
                      ("volumes: ['~/data:/data']", "depends on the user"),

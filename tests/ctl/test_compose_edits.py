@@ -8,6 +8,8 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import os
+import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -139,3 +141,75 @@ def test_compose_application_of_3_2_is_unchanged(b: Bench) -> None:
     assert changed_by("compose.yaml", "", "") == set()
     assert changed_by("compose.yaml", "/scratch", "/other") == {"shop-worker@.service"}
     assert changed_by("site.conf", "one", "two") == {"shop-web.service"}
+
+
+def test_compose_optional_password_needs_a_value_or_a_credential(b: Bench) -> None:
+    secret = "Secret=shop-web.SMTP_PASSWORD,type=env,target=SMTP_PASSWORD"
+    for environment in ("{SMTP_PASSWORD: }", "[SMTP_PASSWORD]"):
+        for env, credentials, lines in [("", [], []), ("SMTP_PASSWORD=", [], ["Environment=SMTP_PASSWORD="]),
+                                        ("SMTP_PASSWORD=s3cret", [], [secret]), ("", ["shop-web.SMTP_PASSWORD"], [secret])]:
+            given(b, f"services: {{web: {{image: web, environment: {environment}}}}}", {".env": env},
+                  {"/credentials": {"credentials": [{"name": name, "state": "set"} for name in credentials]}})
+            b.fake.on("PUT", "/credentials/shop-web.SMTP_PASSWORD", json={})
+            b.expect(["apply", "--no-block", "shop/compose.yaml"], 0, None, None)
+            [unit] = b.posted()[-1]["units"]
+            assert [line for line in text_of(unit["options"]).splitlines() if "SMTP" in line] == lines, (env, unit)
+
+
+def test_compose_port_80_is_refused_with_a_key_that_works(b: Bench) -> None:
+    text = "services:\n  db: {image: db}\n  web:\n    image: web\n    ports:\n    - 8000:8000\n    - 80:8080\n"
+    key = 'x-fleet: {Publish: "https://example.com 8080"}'
+    responses: dict[str, Json] = {"/services": {"services": [{"name": "publish-proxy", "instances": [{"machineID": "1"}]}]},
+                                  "/machines": {"machines": [{"id": "1", "state": "ready"}]}}
+    for command in ("apply", "verify", "diff"):
+        given(b, text, {}, responses)
+        b.expect([command, "shop/compose.yaml"], 1, None, ["Error: compose.yaml: line 7: service web: the cluster's", key])
+        assert changes(b) == []
+    given(b, f"{text}    {key}\n", {}, responses)
+    b.expect(["apply", "--no-block", "shop/compose.yaml"], 0, None, None)
+
+
+def with_trial(b: Bench, text: str, reply: Json, responses: Mapping[str, Json] = {}) -> None:
+    """The leader says 'reply' of the first unit in a dry run."""
+    given(b, text, ENV, responses)
+    b.fake.on("POST", "/units", call=lambda body: {"version": 9, "units": [
+        {"name": body["units"][0]["name"], "action": "created", **reply}] if body.get("dryRun") else []})
+    b.fake.rules.insert(0, b.fake.rules.pop())
+
+
+def test_compose_service_without_a_machine_changes_nothing(b: Bench) -> None:
+    why = "shop-web.service would have no machine: port 81/tcp is taken by other.service"
+    for options, action, is_refused in [([], "created", True), (["--force"], "created", False),
+                                        (["--no-block"], "created", False), ([], "changed", False)]:
+        with_trial(b, "services: {web: {image: web, ports: ['81:80']}}", {"unplaced": why, "action": action})
+        code, _, err = b.run("apply", *options, "shop/compose.yaml")
+        assert (changes(b) == []) == is_refused, (options, err)
+        assert not is_refused or (code == 1 and f"Error: compose.yaml: line 1: service web: {why}" in err), err
+
+
+def run_as(b: Bench, is_person: bool, *args: str) -> tuple[int, str]:
+    """The exit status, and standard error."""
+    ours, theirs = os.openpty()
+    try:
+        terminal = theirs if is_person else subprocess.DEVNULL
+        process = b.start(*args, stdin=terminal, stdout=terminal)
+        said = process.communicate(timeout=60)[1]
+    finally:
+        os.close(ours)
+        os.close(theirs)
+    return process.returncode, said
+
+
+def test_compose_missing_external_volume_is_named(b: Bench) -> None:
+    text = "services: {db: {image: db, volumes: ['rows:/data', 'own:/own']}}\nvolumes: {rows: {external: true}, own: {}}"
+    for options, name, is_person, is_refused in [([], "rows", False, False), ([], "rows", True, True),
+                                                 (["--force"], "rows", True, False), (["--as=pr-1"], "pr-1-rows", True, False)]:
+        with_trial(b, text, {"absentData": [f"volume:{name}"]})
+        code, said = run_as(b, is_person, "apply", "--no-block", *options, "shop/compose.yaml")
+        assert b.posted()[0]["units"][0]["expectedData"] == [f"volume:{name}"]
+        assert f"no machine has data in the external volume {name}, so it starts empty" in said, said
+        assert (code, changes(b) == []) == (int(is_refused), is_refused), said
+        assert not is_refused or ("fleetctl import" in said and "--force" in said), said
+    with_trial(b, text, {"absentData": ["volume:rows"]})
+    report = json.loads(b.run("apply", "--no-block", "--output=json", "shop/compose.yaml")[1])
+    assert report["notes"] == [{"name": "external-volume", "service": "db"}], report

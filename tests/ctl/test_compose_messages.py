@@ -137,3 +137,26 @@ def test_compose_text_of_the_cluster_is_unchanged_behind_its_place(b: Bench) -> 
     said = b.run("apply", "shop/compose.yaml")[2]
     assert f"WARNING: compose.yaml: line 3: service web: {text}\n" in said, said
     assert f"WARNING: compose.yaml: line 3: service web: unit shop-web.service on node1: {text}\n" in said, said
+
+
+ANCHORED = """\
+x-app: &app
+  image: app
+  volumes: ["./conf:/conf", "/var/run/docker.sock:/var/run/docker.sock"]
+  environment:
+    TOKEN: ${TOKEN}
+    SMTP_PASSWORD:
+  domainname: a.test
+services: {a: *app, b: *app, c: {<<: *app, init: true}, d: *app, e: *app, f: *app, g: *app}
+"""
+
+
+def test_compose_message_comes_once_for_a_line_in_an_anchor(b: Bench) -> None:
+    given(b, ANCHORED, {"conf/a": "a"}, {"/credentials": {"credentials": []}})
+    code, _, err = b.run("apply", "shop/compose.yaml")
+    assert code == 1 and b.posted() == [], err
+    for line, part in ((3, "./conf has files"), (3, "the machines run no Docker"), (5, "TOKEN has no value"),
+                       (7, "domainname has no equivalent")):
+        [said] = [text for text in err.splitlines() if part in text]
+        assert f"compose.yaml: line {line}: service a (also b, c, d, e and 2 more): " in said, err
+    assert err.count("SMTP_PASSWORD") == 1 and err.count("Error") == 3, err

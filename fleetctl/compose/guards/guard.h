@@ -54,6 +54,9 @@ void guard_twins(struct guard *g);
 void guard_orphans(struct guard *g);
 void guard_preview_ports(struct guard *g);
 
+/* ports.c: whether the proxies have a service's port. */
+void guard_proxy_ports(struct guard *g);
+
 /* settings.c: what a service loses. */
 void guard_inputs(struct guard *g);
 void guard_protections(struct guard *g);

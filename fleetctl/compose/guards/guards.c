@@ -24,6 +24,7 @@ static const struct {
     {"left-data", GUARDS_OF_UNITS, guard_left_data},
     {"writers", GUARDS_OF_UNITS, guard_writers},
     {"preview-ports", GUARDS_OF_UNITS, guard_preview_ports},
+    {"proxy-ports", GUARDS_OF_UNITS, guard_proxy_ports},
     {"changed-secrets", GUARDS_OF_UNITS, guard_changed_secrets},
     {"lost-secrets", GUARDS_OF_UNITS, guard_lost_secrets},
 };

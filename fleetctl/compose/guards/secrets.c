@@ -20,35 +20,67 @@ static struct finding about(const struct edit_secret *secret, const char *what, 
 
 /* ---- secrets that the cluster lacks ---- */
 
-static const char *advise_value(struct guard *g, const struct edit_secret *secret)
+/* The services that get a secret from one line of the file. */
+struct missing_line {
+    const struct edit_secret *first;
+    struct sharers sharers;
+    const char *also;
+};
+
+static const char *advise_value(struct guard *g, const struct missing_line *line)
 {
+    const struct edit_secret *secret = line->first;
+    const char *others = line->also != NULL ? ", and likewise for the other services" : "";
+
     if (!secret->is_password)
         return guard_text(g, "set it in .env or in the environment, or write ${%s:-DEFAULT}", secret->unset);
     if (secret->unset == NULL)
-        return guard_text(g, "provide it, or run fleetctl set-credential %s", name_map_name(secret));
-    return guard_text(g, "provide it, write ${%s:-} if it may be empty, or run fleetctl set-credential %s",
-                      secret->unset, name_map_name(secret));
+        return guard_text(g, "provide it, or run fleetctl set-credential %s%s", name_map_name(secret),
+                          others);
+    return guard_text(g, "provide it, write ${%s:-} if it may be empty, or run fleetctl set-credential %s%s",
+                      secret->unset, name_map_name(secret), others);
 }
 
-static void check_missing(struct guard *g, const struct edit_secret *secret)
+static const char *describe_missing(struct guard *g, const struct edit_secret *secret)
 {
     const char *fate = secret->has_default ? "gets a default or empty password" : "has no value";
-    struct finding finding =
-        about(secret, guard_text(g, "%s %s, because %s", secret->target, fate, secret->gap), NULL);
 
+    return guard_text(g, "%s %s, because %s", secret->target, fate, secret->gap);
+}
+
+static void check_missing(struct guard *g, const struct missing_line *line)
+{
+    const struct edit_secret *secret = line->first;
+    struct finding finding = about(secret, describe_missing(g, secret), NULL);
+
+    finding.also = line->also;
     /* A cluster that was not asked may have the password. */
     if (secret->has_default || (secret->is_password && g->edit->is_offline))
         finding.severity = SEVERITY_WARNING;
     else
-        finding.remedy = advise_value(g, secret);
+        finding.remedy = advise_value(g, line);
     guard_add(g, finding);
 }
 
 void guard_missing_secrets(struct guard *g)
 {
-    NAME_MAP_FOREACH (struct edit_secret, secret, &g->edit->secrets)
-        if (!secret->is_stored && secret->gap != NULL)
-            check_missing(g, secret);
+    struct name_map lines = {0};
+
+    NAME_MAP_FOREACH (struct edit_secret, secret, &g->edit->secrets) {
+        struct missing_line *line;
+
+        if (secret->is_stored || secret->gap == NULL)
+            continue;
+        line = NAME_MAP_ENSURE(&lines, guard_text(g, "%s: %s", secret->place, describe_missing(g, secret)),
+                               struct missing_line);
+        if (line->first == NULL)
+            line->first = secret;
+        else
+            line->also = project_share(g->texts, &line->sharers, secret->service);
+    }
+    NAME_MAP_FOREACH (struct missing_line, line, &lines)
+        check_missing(g, line);
+    name_map_done(&lines, NULL);
 }
 
 /* ---- secrets that the cluster has ---- */

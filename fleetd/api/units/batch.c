@@ -75,6 +75,8 @@ static json_t *add_findings(json_t *json, const struct unit_change *change)
     add_warnings(json, &change->warnings);
     http_json_set_if_true(json, "affectsOthers", change->affects_others);
     http_json_set_if_true(json, "missesData", change->misses_data);
+    for (size_t i = 0; i < change->absent_data.count; i++)
+        http_json_add_text(json, "absentData", change->absent_data.items[i]);
     http_json_set_if_true(json, "lacksServiceNetwork", change->lacks_service_network);
     return json;
 }

@@ -43,6 +43,7 @@ struct item {
     char *restarted_by;      /* With 'apply': systemd restarts it with this unit; NULL: with none. */
     char *scaling;           /* With 'replicas': the numbers, for the history; NULL: none. */
     struct strlist warnings; /* About its application. */
+    struct strlist expected_data;
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */

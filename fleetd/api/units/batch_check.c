@@ -34,6 +34,7 @@ void batch_free(void *data)
         free(batch->items[i].stored_directory);
         free(batch->items[i].restarted_by);
         strlist_done(&batch->items[i].warnings);
+        strlist_done(&batch->items[i].expected_data);
         strlist_done(&batch->items[i].retried);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
@@ -51,14 +52,33 @@ void batch_free(void *data)
 
 /* ---- reading ---- */
 
+#define EXPECTED_DATA_MAX 256u /* Of one unit. */
+
+static int read_expected_data(const json_t *names, struct item *item, struct err *err)
+{
+    const int r =
+        json_array_size(names) > 0 ? api_check_list(names, "names of data", EXPECTED_DATA_MAX, err) : 0;
+
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (!json_is_string(json_array_get(names, i)))
+            return err_set(err, -EINVAL, "expectedData must be a list of strings");
+    for (size_t i = 0; i < json_array_size(names); i++)
+        strlist_add(&item->expected_data, json_string_value(json_array_get(names, i)));
+    return 0;
+}
+
 static int read_item(const json_t *json, struct item *item, struct err *err)
 {
+    const json_t *expected_data = NULL;
     const struct http_json_member members[] = {
         {"name", .text = &item->name},
         {"desiredState", .text = &item->state},
         {"ifHash", .text = &item->if_hash},
         {"ifLaunchedBy", .count = &item->if_launched_by},
         {"options", .array = &item->options},
+        {"expectedData", .array = &expected_data},
         {"destroy", .flag = &item->destroy},
         {"ifAbsent", .flag = &item->if_absent},
         {"restart", .flag = &item->restart},
@@ -68,10 +88,12 @@ static int read_item(const json_t *json, struct item *item, struct err *err)
         {"folder", .count = &item->directory, .otherwise = UINT64_MAX},
         {"replicas", .count = &item->replicas, .otherwise = UINT64_MAX},
     };
+    int r;
 
     if (!json_is_object(json))
         return err_set(err, -EINVAL, "a unit must be an object");
-    return http_json_read(json, members, ARRAY_SIZE(members), err);
+    r = http_json_read(json, members, ARRAY_SIZE(members), err);
+    return r < 0 ? r : read_expected_data(expected_data, item, err);
 }
 
 static int read_items(struct batch *batch, const json_t *units, struct err *err)
@@ -424,14 +446,16 @@ static bool ask_host(void *data, const char *machine_id, const char *program, st
     return true;
 }
 
-static void find_data(void *data, const char *name, struct strlist *ret)
+static bool find_data(void *data, const char *name, struct strlist *ret)
 {
     _cleanup_(freep) char *asked = xasprintf(DATA_QUERY_PREFIX "%s", name);
     struct batch *batch = data;
     struct survey_result unused;
 
-    if (ask_hosts(batch, asked, &unused))
-        survey_find_having(batch->survey, asked, ret);
+    if (!ask_hosts(batch, asked, &unused))
+        return false;
+    survey_find_having(batch->survey, asked, ret);
+    return true;
 }
 
 static void list_changes(struct batch *batch)
@@ -467,6 +491,7 @@ static void list_changes(struct batch *batch)
                                  .applies = item->apply && item->requirements != NULL,
                                  .is_settled = item->action == APPLY_NOTHING,
                                  .at_once = batch->at_once,
+                                 .expected_data = &item->expected_data,
                              });
     for (size_t i = 0; i < batch->pruned.count; i++)
         changes_add(changes,

@@ -37,6 +37,7 @@ void changes_done(struct unit_changes *changes)
     HASH_CLEAR(hh, changes->by_name);
     for (size_t i = 0; i < changes->count; i++) {
         strlist_done(&changes->items[i].warnings);
+        strlist_done(&changes->items[i].absent_data);
         unit_file_free(changes->items[i].file);
         requirements_free(changes->items[i].first_instance);
     }

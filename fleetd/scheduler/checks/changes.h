@@ -44,9 +44,11 @@ struct unit_change {
     bool is_settled;       /* With 'applies': the unit is as wanted already. */
     bool at_once;          /* With 'applies': no rollout goes step by step. */
     const struct registry_revision *back_to; /* Of a rollback; otherwise NULL. */
+    const struct strlist *expected_data;     /* Names of data that the user believes to exist; may be NULL. */
 
     /* What the checks have found. */
     struct strlist warnings;
+    struct strlist absent_data; /* Those of 'expected_data' that no machine has. */
     bool affects_others;        /* A warning is about a unit of another application. */
     bool misses_data;           /* It may start without data that a machine has, and names no machine. */
     bool lacks_service_network; /* The names of its Needs= cannot resolve in its container. */
@@ -89,8 +91,9 @@ struct unit_changes {
      */
     bool (*ask_hosts)(void *data, const char *credential, struct survey_result *ret);
     void *data; /* For these functions. */
-    /* Adds the ids of the machines that have said that they have data of this name. NULL: none is asked. */
-    void (*find_data)(void *data, const char *name, struct strlist *ret);
+    /* Adds the ids of the machines that have said that they have data of this name. Returns false if they
+     * have not been asked yet. NULL: none is asked. */
+    bool (*find_data)(void *data, const char *name, struct strlist *ret);
     /* The same for a program of RequiresProgram=. */
     bool (*ask_host)(void *data, const char *machine_id, const char *program, struct program_result *ret);
 

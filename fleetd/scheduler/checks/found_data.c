@@ -140,6 +140,22 @@ static bool has_host_that_tells(const struct registry *registry)
     return false;
 }
 
+/* Only the unit's own names count, so no host is asked for any other text. */
+static void check_expected(const struct unit_changes *changes, struct unit_change *change,
+                           const struct requirements *r)
+{
+    for (size_t i = 0; change->expected_data != NULL && i < change->expected_data->count; i++) {
+        const char *name = change->expected_data->items[i];
+        _cleanup_(strlist_done) struct strlist having = {0};
+
+        if (!strlist_has(&r->state.used, name) || registry_data_owners(changes->registry, name)->count > 0)
+            continue;
+        if (has_host_that_tells(changes->registry) && changes->find_data(changes->data, name, &having) &&
+            having.count == 0)
+            strlist_add(&change->absent_data, name);
+    }
+}
+
 int check_found_data(struct unit_changes *changes, struct unit_change **culprit, struct err *err)
 {
     if (changes->find_data == NULL)
@@ -150,6 +166,8 @@ int check_found_data(struct unit_changes *changes, struct unit_change **culprit,
             change->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED &&
             (change->before == NULL || registry_wanted_state(change->before) != UNIT_STATE_LAUNCHED);
 
+        if (r != NULL)
+            check_expected(changes, change, r);
         if (r == NULL || !(starts || change->scales || change_is_new(change)) ||
             !registry_is_sticky(changes->registry, r) || !has_host_that_tells(changes->registry))
             continue;

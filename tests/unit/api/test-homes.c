@@ -617,6 +617,30 @@ static void test_hosts_are_asked_before_a_first_start(void **state)
     assert_false(posts_with_data(world, BATCH("i.service", WITH_STATE("i", AND("Sticky", "no"))), "i"));
 }
 
+#define EXPECTS(name, directory) \
+    BATCH(name, "\"expectedData\":[\"" directory "\"]," WITH_STATE(directory, ""))
+
+static void test_expected_data_that_no_machine_has_is_named(void **state)
+{
+    struct world *world = *state;
+
+    world->machine_level = FEATURE_LEVEL;
+    begin(state);
+    assert_true(posts_with_data(world, EXPECTS("a.service", "a"), "other"));
+    assert_has(world, "\"absentData\":[\"a\"]");
+    assert_true(posts_with_data(world, EXPECTS("b.service", "b"), "b"));
+    assert_lacks(world, "absentData");
+    assert_false(posts_with_data(
+        world, BATCH("c.service", "\"expectedData\":[\"db\"]," WITH_STATE("db", AND("MachineOf", DB))),
+        "other"));
+    assert_lacks(world, "absentData");
+    assert_true(
+        posts_with_data(world, BATCH("d.service", "\"expectedData\":[\"x\"]," WITH_STATE("d", "")), "d"));
+    assert_lacks(world, "absentData");
+    ask_raw(world, &(struct ask){"POST", V1 "/units", .body = BATCH("e.service", "\"expectedData\":[1]")});
+    assert_error(world, 400, "unable to decode body: unit 1: expectedData must be a list of strings");
+}
+
 static void test_many_replicas_cost_one_small_query(void **state)
 {
     struct world *world = *state;
@@ -678,6 +702,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_old_copy_stays_while_it_may_be_the_only_one,
                                         world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_hosts_are_asked_before_a_first_start, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_expected_data_that_no_machine_has_is_named, world_setup_newest,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_packaged_service_is_asked_for_sticky, world_setup_newest,
                                         world_teardown),

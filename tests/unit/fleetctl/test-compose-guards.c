@@ -50,14 +50,15 @@
 #define IMAGE(variables) "{\"Env\": [" variables "]}"
 #define POSTGRES(v, dir) IMAGE("\"PG_VERSION=" v "-1.pgdg120+1\", \"PGDATA=" dir "\"")
 
-#define MOVED    "mounts --force *name: systemd-shop-data\" at that path, or use --force"
-#define ASTRAY   "mounts --force *its new data directory /srv may lead it away*"
-#define RENAMED  "orphans --prune shop-pg.service: shop-db.service is replaced by shop-pg.service*"
-#define LOST     "lost-secrets --force shop-db.service: it loses the secret that it has as PASSWORD*"
-#define CLAIMED  "claims --force -: the project shop was applied from *"
-#define TWIN     "twins --force -: * runs as the project shop, and store starts*write \"name: shop\"*"
-#define GETS     "left-data --force *: it gets the data that the destroyed shop-db.service has left in "
-#define NO_VALUE "changed-secrets remark -: Credential * keeps the cluster's value*"
+#define MOVED         "mounts --force *name: systemd-shop-data\" at that path, or use --force"
+#define ASTRAY        "mounts --force *its new data directory /srv may lead it away*"
+#define RENAMED       "orphans --prune shop-pg.service: shop-db.service is replaced by shop-pg.service*"
+#define LOST          "lost-secrets --force shop-db.service: it loses the secret that it has as PASSWORD*"
+#define CLAIMED       "claims --force -: the project shop was applied from *"
+#define TWIN          "twins --force -: * runs as the project shop, and store starts*write \"name: shop\"*"
+#define GETS          "left-data --force *: it gets the data that the destroyed shop-db.service has left in "
+#define PUBLISH(port) "x-fleet: {Publish: \"https://example.com " port "\"}"
+#define NO_VALUE      "changed-secrets remark -: Credential * keeps the cluster's value*"
 
 static const struct row {
     const char *name, *after;
@@ -71,6 +72,7 @@ static const struct row {
     const char *url, *path, *as; /* The second command has another repository or file, or is a preview. */
     bool is_destroyed;           /* The units are gone, and their data is left. */
     bool is_forced;
+    enum edit_proxies proxies;
     bool is_converted;  /* The stored units have no record of a Compose file. */
     bool is_plain_unit; /* The stored db is no container. */
 } rows[] = {
@@ -307,6 +309,21 @@ static const struct row {
     {.name = "a password that is not set",
      ENV(PASSWORD ", " PGDATA ", TOKEN: '${TOKEN}'"),
      "missing-secrets error *set-credential shop-db.TOKEN"},
+    {.name = "an optional password", ENV(PASSWORD ", " PGDATA ", TOKEN: null"), ""},
+    {.name = "an optional password that is empty",
+     ENV(PASSWORD ", " PGDATA ", TOKEN: null, COLOR: red"),
+     "",
+     .before = ENV(PASSWORD ", " PGDATA ", TOKEN: null"),
+     .env = "DB_PASSWORD=s3cret-one\nTOKEN=",
+     .env_before = "DB_PASSWORD=s3cret-one\nTOKEN="},
+    {.name = "an optional password that the cluster has",
+     ENV(PASSWORD ", " PGDATA ", TOKEN: null"),
+     NO_VALUE,
+     .before = ENV(PASSWORD ", " PGDATA ", TOKEN: null"),
+     .env_before = "DB_PASSWORD=s3cret-one\nTOKEN=s3cret-two"},
+    {.name = "one missing password of two services",
+     SHOP(BOTH ", a: &a {image: a, environment: {TOKEN: '${TOKEN}'}}, b: *a"),
+     "missing-secrets error *set-credential shop-a.TOKEN, and likewise for the other services"},
     {.name = "a password with a default",
      ENV(PASSWORD ", " PGDATA ", TOKEN: '${TOKEN:-dev}'"),
      "missing-secrets warning *gets a default*"},
@@ -364,6 +381,54 @@ static const struct row {
      "",
      .before = WEB("ports: ['81:80']"),
      .as = "pr-1"},
+
+    /* ---- the proxies' ports ---- */
+    {.name = "port 80 without proxies", WEB("ports: ['80:8080', '443:8443']"), ""},
+    {.name = "port 80 beside the proxies",
+     WEB("ports: ['80:8080']"),
+     "proxy-ports --force shop-web.service: *port 80 of each machine: write " PUBLISH("8080") "*certificates",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "port 80 with a machine that has no proxy",
+     WEB("ports: [{published: 80, target: 3000}]"),
+     "proxy-ports warning *cannot run on their machines: write " PUBLISH("3000") "*",
+     .proxies = PROXIES_ON_SOME_MACHINES},
+    {.name = "both ports",
+     WEB("ports: ['80:80', '443:443']"),
+     "proxy-ports --force *" PUBLISH(
+         "80") "*|proxy-ports --force *port 443 *: remove this entry*certificates*",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "port 443 beside a URL",
+     WEB("ports: ['80:80', '443:443'], x-fleet: {Publish: 'https://a.test 80'}"),
+     "proxy-ports --force *port 443 *: remove this entry*certificates*",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "port 443 beside a URL, before the proxies are there",
+     WEB("ports: ['443:443'], x-fleet: {Publish: 'https://a.test 80'}"),
+     "proxy-ports warning *port 443,*: remove this entry*"},
+    {.name = "only port 443",
+     WEB("ports: ['443:8443']"),
+     "proxy-ports --force *speak plain HTTP, and write " PUBLISH("8443") "*",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "port 80 in a range",
+     WEB("ports: ['79-81:8079-8081/tcp']"),
+     "proxy-ports --force *" PUBLISH("8080") "*",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "port 80 of the loopback address",
+     WEB("ports: ['127.0.0.1:80:80']"),
+     "proxy-ports --force *: choose another port of the host",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "ports that the proxies lack",
+     WEB("ports: ['8080:80', '443:443/udp', '80']"),
+     "",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "the advised key",
+     WEB("ports: ['80:8080'], x-fleet: {Publish: 'https://example.com 8080'}"),
+     "",
+     .proxies = PROXIES_ON_ALL_MACHINES},
+    {.name = "an unchanged service with port 80",
+     WEB("ports: ['80:80']"),
+     "",
+     .before = WEB("ports: ['80:80']"),
+     .proxies = PROXIES_ON_ALL_MACHINES},
 };
 
 /* ---- commands ---- */
@@ -499,6 +564,20 @@ static json_t *get_homes(const char *query)
     return json_pack("{s:o}", "homes", homes);
 }
 
+static json_t *get_services(void)
+{
+    if (current->proxies == PROXIES_NOWHERE)
+        return json_array();
+    return json_pack("[{s:s, s:[{s:s}]}]", "name", "publish-proxy", "instances", "machineID", "1");
+}
+
+/* The first one has a proxy, if any has. */
+static json_t *get_machines(void)
+{
+    return json_pack("[{s:s, s:s}, {s:s, s:s}]", "id", "1", "state", "ready", "id", "2", "state",
+                     current->proxies == PROXIES_ON_SOME_MACHINES ? "ready" : "lost");
+}
+
 static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret, struct err *err)
 {
     char name[256];
@@ -507,6 +586,10 @@ static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret,
         *ret = get_homes(path + strlen("homes?"));
     else if (streq(path, "credentials"))
         *ret = get_credentials();
+    else if (streq(path, "services"))
+        *ret = get_services();
+    else if (streq(path, "machines"))
+        *ret = get_machines();
     else if (current->is_destroyed)
         *ret = NULL;
     else if (streq(path, "applications"))
