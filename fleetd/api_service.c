@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/agent/lease/stops.h"
 #include "fleetd/http/json.h"
 #include "fleetd/http/own_names.h"
 #include "fleetd/http/sockets.h"
@@ -50,6 +51,13 @@ static size_t router_queued(void *data)
     const struct uplink *uplink = worker_uplink(service->parts->worker);
 
     return uplink != NULL ? uplink_queued(uplink) : 0;
+}
+
+static void router_add_stopped(struct strlist *units, void *data)
+{
+    struct api_service *service = data;
+
+    lease_stops_add_lasting(agent_lease_stops(worker_agent(service->parts->worker)), units);
 }
 
 static const char *router_trouble(void *data)
@@ -270,6 +278,7 @@ int api_service_start(struct api_service *service, struct err *err)
         .send = router_send,
         .queued = router_queued,
         .trouble = router_trouble,
+        .add_stopped = router_add_stopped,
         .member = router_member,
         .version = router_version,
         .level = router_level,

@@ -11,6 +11,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \
 	protocol/host_findings.h \
+	protocol/lease_stops.h \
 	protocol/limits.h \
 	protocol/message.h \
 	protocol/service_ranges.c protocol/service_ranges.h \

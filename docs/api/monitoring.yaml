@@ -258,7 +258,7 @@ components:
         advice: {type: string, description: "A command."}
         parts: {$ref: Strings, description: "What the problem combines: the topics of its notices, or the IDs of its kept copies."}
         affectedCount: {$ref: Count}
-        affectedUnits: {$ref: Strings, description: "Up to ten units that suffer only from the absence of this machine."}
+        affectedUnits: {$ref: Strings, description: "Up to ten units that suffer only from the absence of this machine. Of no-leader: up to 100 units that the asked host's lease keeps stopped."}
 
     Event:
       type: object
@@ -274,6 +274,8 @@ components:
         user: {type: string, description: "Who has asked for the change."}
         reason: {type: string}
         problem: {type: string, description: "The kind of a problem that has begun or ended."}
+        began: {$ref: Time, description: "Of unit.lease-stopped: when the stop began, by its machine's clock. Since 3.3.0."}
+        durationMs: {$ref: Count, description: "With began: how long the stop has lasted."}
         cursor: {type: string, description: "Continues after this event."}
 
     HostStatus:

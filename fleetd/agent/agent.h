@@ -149,6 +149,8 @@ void agent_lease_session_lost(struct agent *agent);
 /* A leader has accepted a session, and says that this host's last lease ended this long ago (0: it has not).
  */
 void agent_lease_session_opened(struct agent *agent, uint64_t over_ms);
+/* The stops that the end of a lease has caused (lease/stops.h). Borrowed. */
+struct lease_stops *agent_lease_stops(struct agent *agent);
 
 size_t agent_unit_count(const struct agent *agent);
 /* Whether the states of all units are current, and their runs are known. */

@@ -71,6 +71,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
+	fleetd/agent/lease/stops.c fleetd/agent/lease/stops.h \
 	fleetd/agent/ports/port_map.c fleetd/agent/ports/port_map.h \
 	fleetd/agent/ports/listener.c fleetd/agent/ports/listener.h \
 	fleetd/agent/ports/port_pool.c fleetd/agent/ports/port_pool.h \

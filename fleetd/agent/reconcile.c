@@ -330,6 +330,7 @@ void agent_reconcile(uv_idle_t *idle)
         helpers_step(agent);
     while (agent->attached && step_once(agent))
         ;
+    lease_stops_save(&agent->lease.stops);
     records_flush(agent);
     reports_flush(agent);
 }

@@ -116,11 +116,17 @@ static void pending_free(struct router *router, struct pending *pending)
  */
 static void reply_no_leader(const struct router *router, struct http_request *request, const char *why)
 {
-    _cleanup_(http_json_decrefp) json_t *body =
-        api_problems_without_leader(why, router->alone_wall_ms != 0 ? router->alone_wall_ms : wall_ms());
+    _cleanup_(strlist_done) struct strlist stopped = {0};
+    _cleanup_(http_json_decrefp) json_t *body = NULL;
+    _cleanup_(freep) char *dump = NULL;
     size_t size;
-    _cleanup_(freep) char *dump = http_json_print(body, &size);
 
+    if (router->callbacks.add_stopped != NULL)
+        router->callbacks.add_stopped(&stopped, router->data);
+    strlist_sort(&stopped);
+    body = api_problems_without_leader(why, router->alone_wall_ms != 0 ? router->alone_wall_ms : wall_ms(),
+                                       &stopped);
+    dump = http_json_print(body, &size);
     http_reply(request, 200, JSON_TYPE, dump, size);
 }
 

@@ -29,7 +29,9 @@ struct router_callbacks {
                  void *data);           /* To the leader. Returns false without a session. */
     size_t (*queued)(void *data);       /* Bytes that wait to be sent to the leader. */
     const char *(*trouble)(void *data); /* Why there is no session. */
-    bool (*member)(void *data);         /* Whether this host belongs to a cluster. */
+    /* Adds the units that the end of this host's lease keeps stopped. May be NULL. */
+    void (*add_stopped)(struct strlist *units, void *data);
+    bool (*member)(void *data); /* Whether this host belongs to a cluster. */
     /* The latest version of the registry that this host knows; 0: none. */
     uint64_t (*version)(void *data);
     /* The cluster's feature level is at most this. FEATURE_LEVEL unless an older version leads. */

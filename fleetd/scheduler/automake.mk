@@ -54,6 +54,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/drains/start_result.c fleetd/scheduler/drains/start_result.h \
 	fleetd/scheduler/events/charges.c fleetd/scheduler/events/charges.h \
 	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
+	fleetd/scheduler/events/lease_stops.c fleetd/scheduler/events/lease_stops.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += fleetd/worker/libworker.a
 fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/followed_leader.c fleetd/worker/followed_leader.h \
+	fleetd/worker/lease_stops.c fleetd/worker/lease_stops.h \
 	fleetd/worker/members.c fleetd/worker/members.h \
 	fleetd/worker/redial.c fleetd/worker/redial.h \
 	fleetd/worker/reports.c fleetd/worker/reports.h \

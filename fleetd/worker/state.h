@@ -11,6 +11,7 @@
 #include "fleetd/config/config.h"
 #include "fleetd/machine/local_machine.h"
 #include "fleetd/worker/discovery/names.h"
+#include "fleetd/worker/lease_stops.h"
 #include "fleetd/worker/queries/unit_queries.h"
 #include "fleetd/worker/shutdown/delay.h"
 #include "fleetd/worker/shutdown/last_rounds.h"
@@ -43,6 +44,7 @@ struct worker {
     struct names *names;
     struct shutdown_delay *shutdown_delay;
     struct last_rounds last_rounds;
+    struct stop_sender stop_sender;
     struct uplink *uplink;           /* NULL: this host is no member, or was removed. */
     struct stop_notice *stop_notice; /* NULL: none is being sent. */
 

@@ -380,6 +380,9 @@ static void on_message(const Fleet__SessionDown *message, void *data)
         break;
     case FLEET__SESSION_DOWN__MESSAGE_URL_ORDER: agent_ask_urls(worker->agent, message->url_order); break;
     case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
+    case FLEET__SESSION_DOWN__MESSAGE_LEASE_STOPS_NOTED:
+        lease_stops_noted(worker, message->lease_stops_noted);
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: stop_notice_answered(worker); break;
     case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY:
         shutdown_delay_ready(worker->shutdown_delay);
@@ -439,6 +442,7 @@ void worker_turn(struct worker *worker)
     if (worker->uplink != NULL)
         uplink_continue(worker->uplink); /* systemd may have answered what runs here. */
     reports_send(worker);
+    lease_stops_send(worker);
     if (!worker->asks_for_machines && worker_is_connected(worker) && private_ports_exist(worker->agent)) {
         worker->asks_for_machines = true;
         uplink_send_heartbeat(worker->uplink);

@@ -61,6 +61,14 @@ const struct feature_level *level_row(unsigned level)
     return &levels[level];
 }
 
+static unsigned level_of_notes(const Fleet__NoteEvents *notes)
+{
+    for (size_t i = 0; i < notes->n_events; i++)
+        if (notes->events[i]->began_wall_ms != 0 || notes->events[i]->duration_ms != 0)
+            return FEATURE_LEVEL_LEASE_STOPS;
+    return FEATURE_LEVEL_EVENTS;
+}
+
 /* Older versions ignore these fields, so their registries would differ. */
 static unsigned level_of_change(const Fleet__MachineChange *change)
 {
@@ -260,7 +268,7 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_REMOVE_CREDENTIAL:
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTICE: return FEATURE_LEVEL_NOTICES;
-    case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
+    case FLEET__COMMAND__BODY_NOTE_EVENTS: return level_of_notes(command->note_events);
     case FLEET__COMMAND__BODY_CHANGE_HOMES:
         return command->change_homes->n_lost_uses > 0 ? FEATURE_LEVEL_DOUBTED_HOMES
                                                       : FEATURE_LEVEL_APPLICATIONS;

@@ -162,6 +162,8 @@
 #define FEATURE_LEVEL_LASTING_DOUBTS 14u
 /* Machines request the published URLs from their copies, and rollouts judge the responses. */
 #define FEATURE_LEVEL_URL_VERDICTS 15u
+/* The event unit.lease-stopped. */
+#define FEATURE_LEVEL_LEASE_STOPS 15u
 /* The record of releases, and the rollback of an application (releases/releases.h). */
 #define FEATURE_LEVEL_RELEASE_RECORD 15u
 /* AllPorts= and WaitsFor=. */

@@ -19,9 +19,26 @@
 #define KEEPER_TIMEOUT_TEXT \
     "the start of " AGENT_KEEPER_UNIT " timed out (TimeoutStartSec=): is the host overloaded?"
 
+/* The last fleetd has removed these units, and ended before it could save the list. */
+static void end_stops_of_absent_units(struct agent *agent)
+{
+    _cleanup_(strlist_done) struct strlist units = {0};
+
+    lease_stops_add_lasting(&agent->lease.stops, &units);
+    for (size_t i = 0; i < units.count; i++)
+        if (agent_find(agent, units.items[i]) == NULL)
+            lease_stops_end(&agent->lease.stops, units.items[i], LEASE_STOP_LEFT, now_ms());
+}
+
+struct lease_stops *agent_lease_stops(struct agent *agent)
+{
+    return &agent->lease.stops;
+}
+
 void agent_lease_init(struct agent *agent, const char *file)
 {
     struct agent_lease *lease = &agent->lease;
+    _cleanup_(freep) char *stops_file = NULL;
     struct err err = {0};
     int r;
 
@@ -29,6 +46,9 @@ void agent_lease_init(struct agent *agent, const char *file)
         lease->why = xstrdup("units with OnDisconnect=stop need the system's systemd");
         return;
     }
+    stops_file = xasprintf("%s.stops", file);
+    lease_stops_open(&lease->stops, stops_file);
+    end_stops_of_absent_units(agent);
     r = lease_page_open(file, true, &lease->page, &err);
     if (r < 0) {
         log_error("%s: units with OnDisconnect=stop cannot run here", err_text(&err, r));
@@ -40,6 +60,7 @@ void agent_lease_init(struct agent *agent, const char *file)
 
 void agent_lease_done(struct agent *agent)
 {
+    lease_stops_done(&agent->lease.stops);
     lease_page_close(agent->lease.page);
     free(agent->lease.why);
 }
@@ -79,6 +100,24 @@ static void set_kept(struct agent *agent, struct local_unit *unit, bool kept, bo
     agent_unit_save_record(agent, unit);
 }
 
+/* The stop has begun with the end of the lease, which fleetd may notice much later. */
+static void begin_stop(struct agent *agent, const struct local_unit *unit)
+{
+    struct agent_lease *lease = &agent->lease;
+    const uint64_t now = now_ms();
+    const bool keeper_failed = lease->keeper == AGENT_KEEPER_FAILED && holds(lease);
+    uint64_t began_ms = 0;
+
+    if (lease->page != NULL && !keeper_failed)
+        began_ms = holds(lease) ? lease->ended_ms : lease_page_until_ms(lease->page);
+    if (began_ms == 0 || began_ms > now)
+        began_ms = now;
+    lease_stops_begin(&lease->stops, (struct lease_stop){.unit = unit->name,
+                                                         .began_wall_ms = wall_ms() - (now - began_ms),
+                                                         .began_ms = began_ms,
+                                                         .keeper_failed = keeper_failed});
+}
+
 static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed)
 {
     const struct agent_lease *lease = &agent->lease;
@@ -94,6 +133,7 @@ static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed
         agent_unit_set_error(agent, unit, agent_lease_keeper_error(agent, unit));
         return;
     }
+    begin_stop(agent, unit);
     if (lease->keeper == AGENT_KEEPER_FAILED && holds(lease)) {
         agent_unit_fail(agent, unit, "keep", "fleet-lease.service has failed");
         return;
@@ -109,6 +149,19 @@ static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed
 static bool has_ended(const struct agent_lease *lease)
 {
     return lease->keeper != AGENT_KEEPER_WELL || !holds(lease);
+}
+
+/* Whether the unit was up under the lease, and its end has stopped the unit or is stopping it. */
+static bool is_down_by_lease(const struct agent *agent, const struct local_unit *unit)
+{
+    const struct agent_facts facts = agent_facts(unit);
+
+    if (!unit->record.kept || unit->has_succeeded || !facts.known || facts.halfway)
+        return false;
+    if (facts.active == AGENT_ACTIVE_ACTIVE || facts.active == AGENT_ACTIVE_ACTIVATING ||
+        facts.job != AGENT_JOB_NONE)
+        return false;
+    return has_ended(&agent->lease) && agent_lease_keeper_error(agent, unit) == NULL;
 }
 
 /* Decides why a started unit is down: it ended by itself, an operator has stopped it, or the lease has
@@ -133,6 +186,11 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
         return; /* The host's own unit needs no lease. */
     if (!agent_lease_applies(unit) || unit->has_succeeded ||
         (unit->desired != AGENT_DESIRED_LAUNCHED && unit->desired != AGENT_DESIRED_UNKNOWN)) {
+        if (is_down_by_lease(agent, unit))
+            begin_stop(agent, unit);
+        lease_stops_end(&agent->lease.stops, unit->name,
+                        unit->desired == AGENT_DESIRED_LAUNCHED ? LEASE_STOP_RESUMED : LEASE_STOP_LEFT,
+                        now_ms());
         /* The unit needs no lease any more. If the end of the lease has stopped it, nobody else asked for
          * that: start it again. */
         if (unit->record.kept && unit->state.active != ACTIVE_STATE_ACTIVE)
@@ -146,9 +204,16 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
      * unit that stopped sooner. */
     if (facts.known && facts.active == AGENT_ACTIVE_DEACTIVATING && has_ended(&agent->lease))
         set_kept(agent, unit, unit->record.kept, true);
+    /* A unit that is slow to stop serves nobody meanwhile. */
+    if (facts.active == AGENT_ACTIVE_DEACTIVATING && unit->record.stops_with_lease && !holds(&agent->lease) &&
+        unit->record.kept)
+        begin_stop(agent, unit);
     if (!facts.known || facts.job == AGENT_JOB_STOP || facts.active == AGENT_ACTIVE_DEACTIVATING)
         return;
     if (agent_facts_up(&facts)) {
+        /* Without a lease, systemd is yet to stop it. */
+        if (holds(&agent->lease))
+            lease_stops_end(&agent->lease.stops, unit->name, LEASE_STOP_RESUMED, now_ms());
         set_kept(agent, unit, true, false);
         set_lapsed(agent, unit, false);
     } else {
@@ -269,8 +334,10 @@ void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_
         return;
     /* The lease had ended. Start the units that the keeper has stopped, even if it has not noticed the end
      * yet. */
-    if (!holds(lease))
+    if (!holds(lease)) {
         lease->keeper = AGENT_KEEPER_ENDED;
+        lease->ended_ms = lease_page_until_ms(lease->page);
+    }
     lease_page_prolong(lease->page, lease->sent[i].sent_ms + lease_ms);
     if (lease->sent[i].sent_ms > lease->granted_sent_ms)
         lease->granted_sent_ms = lease->sent[i].sent_ms;

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "fleetd/agent/lease/page.h"
+#include "fleetd/agent/lease/stops.h"
 #include "units/active_state.h"
 
 #define AGENT_HEARTBEATS 64u /* The latest ones are recorded; so many may be unanswered. */
@@ -43,6 +44,8 @@ struct agent_lease {
     uint64_t over_ms;    /* From agent_lease_session_opened(), until the first assignments of that session. */
     enum agent_keeper keeper;
     bool keeper_timed_out; /* The keeper's last start has exceeded its TimeoutStartSec=. */
+    uint64_t ended_ms;     /* The end of the lease before the present one; 0: unknown. */
+    struct lease_stops stops;
 };
 
 void agent_lease_init(struct agent *agent, const char *file);

@@ -56,6 +56,10 @@ json_t *api_event_json(const struct registry *registry, const struct registry_ev
     http_json_set_text(json, "hostname", registry_event_hostname(registry, event));
     http_json_set_text(json, "user", event->user);
     http_json_set_text(json, "reason", reason);
+    if (event->began_wall_ms != 0) {
+        http_json_set_count(json, "began", event->began_wall_ms);
+        http_json_set_count(json, "durationMs", event->duration_ms);
+    }
     set_cursor(json, &cursor);
     return json;
 }

@@ -13,6 +13,7 @@
 #include "raftstore/registry/security.h"
 
 #define AFFECTED_NAMED_MAX 10u
+#define STOPPED_NAMED_MAX  100u
 #define FAILOVERS_MAX      100u
 #define FAILOVER_LISTED_MS (UINT64_C(24) * 3600 * 1000)
 #define LIST_BYTES_MAX     (API_BODY_MAX / 6) /* The escape of a character may take six bytes. */
@@ -79,7 +80,21 @@ static json_t *list_json(const struct problem_list *list)
     return json;
 }
 
-json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms)
+static void name_stopped_units(json_t *json, const char *why, const struct strlist *stopped)
+{
+    const struct strlist named = {.items = stopped->items,
+                                  .count = stopped->count < STOPPED_NAMED_MAX ? stopped->count
+                                                                              : STOPPED_NAMED_MAX};
+    _cleanup_(freep) char *reason =
+        xasprintf("%s; this host's lease has ended, and keeps %s%s stopped until there is a leader", why,
+                  stopped->items[0], stopped->count > 1 ? " and the other affected units" : "");
+
+    http_json_set_text(json, "reason", reason);
+    http_json_set_count(json, "affectedCount", stopped->count);
+    json_object_set_new(json, "affectedUnits", http_json_texts(&named));
+}
+
+json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms, const struct strlist *stopped)
 {
     _cleanup_(freep) char *advice = problem_kind_advice(PROBLEM_NO_LEADER, "");
     const struct problem problem = {.kind = PROBLEM_NO_LEADER,
@@ -91,6 +106,8 @@ json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms)
     const struct problem_list list = {.items = json_array(), .errors = 1};
 
     json_array_append_new(list.items, problem_json(&problem, ""));
+    if (stopped->count > 0)
+        name_stopped_units(json_array_get(list.items, 0), why, stopped);
     return list_json(&list);
 }
 

@@ -9,9 +9,11 @@
 #define API_PROBLEMS_MAX 1000u /* Further problems are only counted. */
 
 struct api_request;
+struct strlist;
 
 /* The leader's response, whose list ends after 'max' problems or 'bytes_max' bytes. The caller owns it. */
 json_t *api_problems_json(const struct api_request *request, size_t max, size_t bytes_max);
 
-/* The response of a host that reaches no leader. The caller owns it. */
-json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms);
+/* The response of a host that reaches no leader, and whose lease has stopped the units 'stopped'. The caller
+ * owns it. */
+json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms, const struct strlist *stopped);

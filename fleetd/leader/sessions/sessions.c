@@ -18,6 +18,7 @@
 #include "fleetd/leader/joining/admission.h"
 #include "fleetd/leader/sessions/succession.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/events/lease_stops.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/machine_budget.h"
 #include "fleetd/scheduler/own_files.h"
@@ -231,6 +232,20 @@ static void on_stream_checks(struct leader *leader, const char *machine_id, cons
     }
 }
 
+static void on_lease_stops(struct leader *leader, const char *machine_id, const Fleet__LeaseStops *stops)
+{
+    Fleet__LeaseStop *list[LEASE_STOPS_PER_MESSAGE_MAX];
+    Fleet__LeaseStops noted = FLEET__LEASE_STOPS__INIT;
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+
+    noted.stops = list;
+    noted.n_stops = scheduler_note_lease_stops(leader->scheduler, machine_id, stops, list);
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_LEASE_STOPS_NOTED;
+    message.lease_stops_noted = &noted;
+    if (noted.n_stops > 0)
+        downlink_send(leader->downlink, machine_id, &message);
+}
+
 static void on_message(const char *machine_id, uint64_t session_id, const Fleet__SessionUp *message,
                        void *data)
 {
@@ -265,6 +280,9 @@ static void on_message(const char *machine_id, uint64_t session_id, const Fleet_
         break;
     case FLEET__SESSION_UP__MESSAGE_STREAM_CHECKS:
         on_stream_checks(leader, machine_id, message->stream_checks);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_LEASE_STOPS:
+        on_lease_stops(leader, machine_id, message->lease_stops);
         break;
     case FLEET__SESSION_UP__MESSAGE_GOODBYE: on_goodbye(leader, machine_id, session_id); break;
     case FLEET__SESSION_UP__MESSAGE_MACHINE:

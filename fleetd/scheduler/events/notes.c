@@ -96,6 +96,11 @@ void scheduler_note_event(struct scheduler *scheduler, const struct registry_eve
     notes->event_count++;
 }
 
+const struct registry_event *scheduler_queued_events(const struct scheduler *scheduler)
+{
+    return scheduler->notes->events;
+}
+
 static void remove_events(struct notes *notes, size_t count)
 {
     for (; count > 0 && notes->events != NULL; count--) {
@@ -187,6 +192,8 @@ static void add_events(struct notes *notes, Fleet__NoteEvents *body)
         message->machine_id = xstrdup(event->machine_id);
         message->user = xstrdup(event->user);
         message->reason = xstrdup(event->reason);
+        message->began_wall_ms = event->began_wall_ms;
+        message->duration_ms = event->duration_ms;
     }
     notes->events_in_flight = body->n_events;
 }

@@ -19,6 +19,8 @@ struct scheduler;
 
 /* The registry gives the event its number, time and severity. */
 void scheduler_note_event(struct scheduler *scheduler, const struct registry_event *event);
+/* The oldest event that the registry does not have yet; 'next' leads to the others. NULL: there is none. */
+const struct registry_event *scheduler_queued_events(const struct scheduler *scheduler);
 
 /* Does nothing if the problem is open with this severity. since_wall_ms 0: now. */
 void scheduler_problem_begins(struct scheduler *scheduler, const struct registry_problem *problem);

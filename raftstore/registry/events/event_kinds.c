@@ -29,6 +29,7 @@ static const struct {
     [EVENT_CHANGED] = {"unit.changed", SEVERITY_INFO, ORIGIN_USER},
     [EVENT_CRASHED] = {"unit.crashed", SEVERITY_WARNING, ORIGIN_MACHINE},
     [EVENT_INTERRUPTED] = {"unit.interrupted", SEVERITY_WARNING, ORIGIN_MACHINE},
+    [EVENT_LEASE_STOPPED] = {"unit.lease-stopped", SEVERITY_WARNING, ORIGIN_MACHINE},
     [EVENT_MOVED] = {"unit.moved", SEVERITY_INFO, ORIGIN_USER},
     [EVENT_FAILED_OVER] = {"unit.failed-over", SEVERITY_WARNING, ORIGIN_LEADER},
     [EVENT_MIRROR_CHANGED] = {"unit.mirrored", SEVERITY_INFO, ORIGIN_LEADER},

@@ -353,7 +353,7 @@ void registry_events_clear(struct registry *registry)
 
 #define EVENT_FIELDS(F)                                                                         \
     F(number), F(severity), F(wall_ms), F(unit), F(machine_id), F(user), F(reason), F(problem), \
-        F(former_hostname), F(by_unit)
+        F(former_hostname), F(by_unit), F(began_wall_ms), F(duration_ms)
 #define DROP_FIELDS(F) F(number), F(wall_ms), F(displaced_by)
 
 void registry_write_events(const struct registry *registry, struct snapshot_writer *writer)

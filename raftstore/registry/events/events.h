@@ -46,11 +46,13 @@ struct registry_event {
     uint64_t wall_ms; /* By the leader's clock, which may jump. Only the numbers give the order. */
     char *unit;
     char *machine_id;
-    char *user;                         /* Who wanted it; "": the leader has decided or seen it. */
-    char *reason;                       /* "": none is known. */
-    char *problem;                      /* The kind of the problem that has begun or ended. */
-    char *former_hostname;              /* The machine's name at that time; "": it still has that name. */
-    bool by_unit;                       /* A unit has caused it, with MaySetCredential=. */
+    char *user;            /* Who wanted it; "": the leader has decided or seen it. */
+    char *reason;          /* "": none is known. */
+    char *problem;         /* The kind of the problem that has begun or ended. */
+    char *former_hostname; /* The machine's name at that time; "": it still has that name. */
+    bool by_unit;          /* A unit has caused it, with MaySetCredential=. */
+    /* Of something that had ended when it was recorded, by the machine's clock. Otherwise both are 0. */
+    uint64_t began_wall_ms, duration_ms;
     struct registry_event *prev, *next; /* In its ring. The first one's 'prev' is the last one. */
     struct registry_event *queue_prev, *queue_next;
 };

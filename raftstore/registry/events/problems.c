@@ -140,7 +140,9 @@ int registry_apply_note_events(struct registry *registry, const Fleet__NoteEvent
         struct registry_event event = {.unit = message->unit,
                                        .machine_id = message->machine_id,
                                        .user = message->user,
-                                       .reason = message->reason};
+                                       .reason = message->reason,
+                                       .began_wall_ms = message->began_wall_ms,
+                                       .duration_ms = message->duration_ms};
 
         if (event_kind_from_string(message->kind, &event.kind))
             registry_event_add(registry, &event);

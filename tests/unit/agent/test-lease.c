@@ -50,7 +50,9 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct world *w = *state;
+    _cleanup_(freep) char *stops_file = xasprintf("%s.stops", w->file);
 
+    unlink(stops_file);
     agent_unit_free(&w->agent, w->unit);
     strbuf_done(&w->agent.records.pending);
     agent_lease_done(&w->agent);
@@ -312,6 +314,73 @@ static void test_stopped_by_the_end_of_the_lease_it_is_started_again(void **stat
     assert_false(w->unit->lease.has_ended);
 }
 
+static void fleetd_restarts(struct world *w)
+{
+    lease_stops_save(&w->agent.lease.stops);
+    agent_lease_done(&w->agent);
+    w->agent.lease = (struct agent_lease){0};
+    w->unit->lease = (struct unit_lease){0};
+    agent_lease_init(&w->agent, w->file);
+}
+
+static void test_a_stop_is_listed_once_from_the_end_of_the_lease(void **state)
+{
+    struct world *w = *state;
+    const struct lease_stops *stops = &w->agent.lease.stops;
+    uint64_t began_wall_ms;
+
+    runs_under_a_lease(w);
+    lease_ends(w);
+    lease_page_prolong(w->agent.lease.page, now_ms() - 3000);
+    state_is(w, "active");
+    assert_int_equal(stops->count, 0);
+    state_is(w, "deactivating");
+    assert_int_equal(stops->count, 1);
+    began_wall_ms = stops->items[0].began_wall_ms;
+    state_is(w, "inactive");
+    fleetd_restarts(w);
+    state_is(w, "inactive");
+    lease_stops_forget(&w->agent.lease.stops, "x.service", began_wall_ms);
+    assert_true(stops->count == 1 && stops->items[0].state == LEASE_STOP_LASTING);
+    is_granted(w, beats(w));
+    state_is(w, "activating");
+    fleetd_restarts(w);
+    assert_true(stops->count == 1 && stops->items[0].state == LEASE_STOP_RESUMED);
+    assert_in_range(stops->items[0].duration_ms, 3000, LEASE_MS);
+    lease_stops_forget(&w->agent.lease.stops, "x.service", began_wall_ms);
+    fleetd_restarts(w);
+    assert_int_equal(stops->count, 0);
+}
+
+/* fleetd was frozen, and the unit has failed over meanwhile. */
+static void test_a_stop_is_listed_if_the_unit_has_left(void **state)
+{
+    struct world *w = *state;
+    const struct lease_stops *stops = &w->agent.lease.stops;
+
+    runs_under_a_lease(w);
+    lease_ends(w);
+    w->unit->desired = AGENT_DESIRED_ABSENT;
+    state_is(w, "inactive");
+    state_is(w, "inactive");
+    assert_true(stops->count == 1 && stops->items[0].state == LEASE_STOP_LEFT);
+}
+
+static void test_other_stops_are_not_listed(void **state)
+{
+    struct world *w = *state;
+
+    runs_under_a_lease(w);
+    state_is(w, "deactivating");
+    state_is(w, "inactive");
+    state_is(w, "active");
+    w->unit->desired = AGENT_DESIRED_LOADED;
+    state_is(w, "inactive");
+    lease_ends(w);
+    state_is(w, "inactive");
+    assert_int_equal(w->agent.lease.stops.count, 0);
+}
+
 /* The new lease may arrive before systemd has reported which units the end of the old one has stopped. */
 static void test_the_next_lease_comes_early(void **state)
 {
@@ -525,6 +594,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_answer_to_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_stopped_by_the_end_of_the_lease_it_is_started_again, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(test_a_stop_is_listed_once_from_the_end_of_the_lease, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_stop_is_listed_if_the_unit_has_left, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_other_stops_are_not_listed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_next_lease_comes_early, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_stopped_by_an_operator_it_stays_so, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_fleetd_was_away_while_the_lease_ended, set_up, tear_down),

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/events/charges.h"
 #include "fleetd/scheduler/events/crashes.h"
+#include "fleetd/scheduler/events/lease_stops.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "tests/unit/support/rollout-world.h"
 
@@ -93,6 +94,63 @@ static void test_a_new_leader_does_not_report_an_old_failure(void **state)
     opens_session(&w, "a");
     advance(&w, 2000);
     assert_int_equal(count(&w, EVENT_CRASHED), 1);
+    world_done(&w);
+}
+
+/* Sends the stop twice in one message. Returns whether the host may forget it. */
+static bool sends_stop(struct world *w, const char *machine_id, const char *unit, uint64_t began_wall_ms)
+{
+    Fleet__LeaseStop stop = FLEET__LEASE_STOP__INIT, *list[] = {&stop, &stop},
+                     *noted[LEASE_STOPS_PER_MESSAGE_MAX];
+    Fleet__LeaseStops message = FLEET__LEASE_STOPS__INIT;
+
+    stop.unit = (char *)unit;
+    stop.began_wall_ms = began_wall_ms;
+    stop.duration_ms = 11200;
+    stop.has_resumed = true;
+    message.stops = list;
+    message.n_stops = ARRAY_SIZE(list);
+    return scheduler_note_lease_stops(w->scheduler, machine_id, &message, noted) > 0;
+}
+
+static void test_a_stop_by_the_lease_is_one_event(void **state)
+{
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    const struct registry_event *event;
+    struct world w;
+
+    begin(&w);
+    assert_false(sends_stop(&w, "a", "x.service", 60000)); /* It waits for the upgrade. */
+    advance(&w, 2000);
+    assert_int_equal(count(&w, EVENT_LEASE_STOPPED), 0);
+    body.level = FEATURE_LEVEL_LEASE_STOPS;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    applies(&w, &command);
+
+    assert_false(sends_stop(&w, "a", "x.service", 60000));
+    leads(&w); /* The new leader has not got the queue of the old one. */
+    assert_false(sends_stop(&w, "a", "x.service", 60000));
+    assert_false(sends_stop(&w, "a", "x.service", 60000));
+    advance(&w, 2000);
+    leads(&w);
+    assert_true(sends_stop(&w, "a", "x.service", 60000));
+    advance(&w, 2000);
+    assert_int_equal(count(&w, EVENT_LEASE_STOPPED), 1);
+    for (event = registry_events(w.registry); event->kind != EVENT_LEASE_STOPPED;)
+        event = event->next;
+    assert_string_equal(
+        event->reason,
+        "stopped for 12s, from 1970-01-01 00:01:00 UTC: its host reached no leader, and its lease ended");
+    assert_true(event->began_wall_ms == 60000 && event->duration_ms == 11200);
+
+    assert_false(sends_stop(&w, "a", "x.service", 90000));
+    assert_false(sends_stop(&w, "b", "x.service", 60000));
+    assert_true(sends_stop(&w, "a", "destroyed.service", 60000));
+    assert_true(sends_stop(&w, "a", "x.service", UINT64_MAX));
+    advance(&w, 2000);
+    assert_int_equal(count(&w, EVENT_LEASE_STOPPED), 3);
     world_done(&w);
 }
 
@@ -318,6 +376,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_crash_every_3_seconds_gives_3_events),
         cmocka_unit_test(test_a_new_leader_does_not_report_an_old_failure),
+        cmocka_unit_test(test_a_stop_by_the_lease_is_one_event),
         cmocka_unit_test(test_an_idle_cluster_writes_nothing),
         cmocka_unit_test(test_a_problem_is_announced_once_and_keeps_its_time),
         cmocka_unit_test(test_many_problems_are_delayed_and_bounded),
