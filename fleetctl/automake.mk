@@ -186,6 +186,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/notices/notices.c fleetctl/notices/notices.h \
 	fleetctl/verbs/list-data.c \
 	fleetctl/overview/problems.c fleetctl/overview/problems.h \
+	fleetctl/overview/unfit.c fleetctl/overview/unfit.h \
 	fleetctl/plan/plan.c fleetctl/plan/plan.h \
 	fleetctl/plan/print.c fleetctl/plan/print.h \
 	fleetctl/reboots/follow.c fleetctl/reboots/follow.h \

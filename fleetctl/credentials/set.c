@@ -20,6 +20,7 @@
 #include "fleetctl/credentials/value.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/overview/unfit.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/goals.h"
@@ -320,6 +321,7 @@ static int remove_one(struct ctl *ctl, const char *name)
 
 int verb_remove_credential(struct ctl *ctl, const struct strlist *args)
 {
+    bool has_removed_password = false;
     int code = CTL_EXIT_DONE;
 
     for (size_t i = 0; i < args->count; i++)
@@ -328,5 +330,9 @@ int verb_remove_credential(struct ctl *ctl, const struct strlist *args)
     for (size_t i = 0; i < args->count; i++)
         if (remove_one(ctl, args->items[i]) != CTL_EXIT_DONE)
             code = CTL_EXIT_FAILED;
+        else if (str_has_prefix(args->items[i], PUBLISH_PASSWORD_PREFIX))
+            has_removed_password = true;
+    if (has_removed_password)
+        unfit_warn(ctl);
     return code;
 }

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/overview/unfit.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/members.h"
 #include "fleetctl/wait/retry.h"
@@ -113,6 +114,7 @@ int verb_leave(struct ctl *ctl, const struct strlist *args)
         members_retire(ctl, machine, false, 0);
         return code;
     }
+    unfit_warn(ctl); /* A machine that is leaving no longer counts, and afterwards it cannot ask. */
     code = remove_host(ctl, machine);
     if (code == CTL_EXIT_DONE)
         printf("This host has left the cluster\n");

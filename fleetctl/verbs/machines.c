@@ -10,6 +10,7 @@
 #include "fleetctl/machine.h"
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/overview/unfit.h"
 #include "fleetctl/plan/plan.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/move_state.h"
@@ -183,6 +184,7 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
 int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *ids = json_array();
+    bool has_removed = false;
     int code = machine_read_ids(ctl, args, ids);
 
     if (code != CTL_EXIT_DONE)
@@ -201,6 +203,9 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
         print_line("Machine %s removed", legend);
         fflush(stdout);
         print_stranded(ctl, json_string_value(id));
+        has_removed = true;
     }
+    if (has_removed)
+        unfit_warn(ctl);
     return code;
 }

@@ -11,6 +11,7 @@
 #include "base/times.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/overview/unfit.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/retry.h"
 
@@ -164,5 +165,8 @@ int verb_set(struct ctl *ctl, const struct strlist *args)
     JSON_FOREACH (warning, json_object_get(reply, "warnings"))
         print_warning("%s", json_string_value(warning) ?: "");
     warn_of_public_network(ctl_api_text(values, "service_network"));
+    /* The leader's warnings about a setting name the same units. */
+    if (json_object_size(values) > 1 || json_array_size(json_object_get(reply, "warnings")) == 0)
+        unfit_warn(ctl);
     return wait_for_machines(ctl, values, reply);
 }

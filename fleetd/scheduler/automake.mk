@@ -136,6 +136,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/spare_room.c fleetd/scheduler/problems/spare_room.h \
 	fleetd/scheduler/problems/subjects.c fleetd/scheduler/problems/subjects.h \
 	fleetd/scheduler/problems/tracker.c fleetd/scheduler/problems/tracker.h \
+	fleetd/scheduler/problems/unfit.c fleetd/scheduler/problems/unfit.h \
 	fleetd/scheduler/problems/units.c fleetd/scheduler/problems/units.h \
 	fleetd/scheduler/proposals.c fleetd/scheduler/proposals.h \
 	fleetd/scheduler/reboots/instances.c fleetd/scheduler/reboots/instances.h \

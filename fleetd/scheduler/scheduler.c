@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
+#include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/scheduler.h"
 
 #include <stdlib.h>
@@ -75,6 +76,7 @@ void scheduler_set_ttl(struct scheduler *scheduler, uint64_t ttl_ms, uint64_t no
         return;
     scheduler->ttl_ms = ttl_ms;
     scheduler->now_ms = now_ms;
+    scheduler->problems->unfit.changed_inputs |= FIT_SETTINGS;
     scheduler->longer_leases_until_ms =
         now_ms + scheduler_other_clock_ms(registry_lease_ms(scheduler->registry));
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
@@ -300,6 +302,19 @@ static void unit_changed(struct scheduler *scheduler, const struct registry_chan
     scheduler_mark(scheduler, name);
 }
 
+static unsigned fit_inputs_of(const struct registry_changes *changes)
+{
+    unsigned inputs = 0;
+
+    if (changes->everything || changes->machines)
+        inputs |= FIT_MACHINES;
+    if (changes->everything || changes->settings)
+        inputs |= FIT_SETTINGS;
+    if (changes->everything || changes->credential_users.count > 0) /* The proxies use the passwords. */
+        inputs |= FIT_CREDENTIALS;
+    return inputs;
+}
+
 void scheduler_registry_changed(struct scheduler *scheduler, const struct registry_changes *changes,
                                 uint64_t now_ms, struct effects *out)
 {
@@ -308,6 +323,7 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
     if (!scheduler->leads)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
+    scheduler->problems->unfit.changed_inputs |= fit_inputs_of(changes);
     if (changes->everything || changes->machines)
         machines_changed(scheduler, changes, out);
     if (changes->everything) {

@@ -191,6 +191,21 @@ bool change_is_new(const struct unit_change *change)
            (change->before == NULL || !streq(registry_wanted_content(change->before)->hash, change->hash));
 }
 
+bool change_is_judged(const struct unit_changes *changes, const struct unit_change *change)
+{
+    return changes->way == WAY_STORED || change_is_new(change);
+}
+
+size_t changes_count_members(const struct unit_changes *changes)
+{
+    size_t count, members = 0;
+    const struct registry_machine *const *machines = registry_machines(changes->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        members += machines[i]->registered && !machines[i]->leaving;
+    return members;
+}
+
 bool change_replaces_at_once(const struct unit_change *change)
 {
     if (change->requirements == NULL || change->before == NULL ||

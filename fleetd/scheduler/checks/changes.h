@@ -14,7 +14,7 @@ enum change_way {
     WAY_PUT,       /* PUT /units/NAME, the first fleet's route. */
     WAY_ROLLBACK,  /* A user's rollback. */
     WAY_AUTOMATIC, /* UpdateOnFailure=rollback. */
-    WAY_STORED,    /* Nothing changes: the leader looks for the problem "unit-conflict" in what is stored. */
+    WAY_STORED,    /* Nothing changes: the leader looks for problems in what is stored. */
     WAY_COUNT,
 };
 
@@ -148,8 +148,14 @@ const struct requirements *change_first_instance(struct unit_change *change);
 enum unit_state change_state(const struct unit_change *change, const struct registry_unit *now);
 /* Whether the change creates the unit, or adds a revision. */
 bool change_is_new(const struct unit_change *change);
+/* The same, or the way is WAY_STORED. A fault that is stored already refuses only new files, so that its
+ * units can be stopped and restarted. */
+bool change_is_judged(const struct unit_changes *changes, const struct unit_change *change);
 /* Whether the running instances get another file without the steps of a rollout. */
 bool change_replaces_at_once(const struct unit_change *change);
+
+/* The machines that will stay in the cluster. A lost one counts. */
+size_t changes_count_members(const struct unit_changes *changes);
 
 /* Adds a warning, unless the change has it. */
 void change_warn(struct unit_change *change, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -4,16 +4,22 @@
 #include "fleetd/scheduler/checks/checks.h"
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "fleetd/scheduler/checks/rows.h"
+#include "raftstore/registry/replicas.h"
+#include "units/name.h"
 
 #define SKIP   CHECK_SKIP
 #define WARN   CHECK_WARN
 #define REFUSE CHECK_REFUSE
 #define FORCE  CHECK_FORCE
+#define UNFIT  CHECK_UNFIT
 
 /* A new file is refused where it would stop, double or lose something. PUT has no place for warnings, and no
  * user reads those of an automatic rollback, so both skip what others only warn of. A stored unit is checked
- * only for what other units can bring about. Every other SKIP has its reason above its row. */
+ * only for what other units (WARN) or the cluster (UNFIT) can bring about, unless another problem says it: a
+ * unit that no machine fits is unplaced, and one without its credential has credential-missing. Every other
+ * SKIP has its reason above its row. */
 /* clang-format off */
 static const struct check checks[] = {
     /* name              each                    all                     POST    PUT     rollback automatic stored */
@@ -26,23 +32,24 @@ static const struct check checks[] = {
     /* For a new Compose file, fleetctl has these two. An automatic rollback must end a broken revision. */
     {"other-data",       check_other_data,       NULL,                  {SKIP,   SKIP,   FORCE,  SKIP,   SKIP}},
     {"lost-additions",   check_lost_additions,   NULL,                  {SKIP,   SKIP,   WARN,   SKIP,   SKIP}},
-    {"sticky-order",     check_sticky_order,     NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    {"sticky-order",     check_sticky_order,     NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, UNFIT}},
     /* A rollback that is refused would leave a broken revision running, and mirror-behind tells the rest. */
-    {"mirror",           check_mirror,           NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
+    {"mirror",           check_mirror,           NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   UNFIT}},
     {"global-template",  check_global_template,  NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     /* These two, "instances", "needs" and "schedule" find mistakes in a file that stop no running unit. */
-    {"spare-machine",    check_spare_machine,    NULL,                  {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
-    {"replication",      check_replication,      NULL,                  {FORCE,  SKIP,   WARN,   SKIP,   SKIP}},
+    {"spare-machine",    check_spare_machine,    NULL,                  {REFUSE, SKIP,   WARN,   SKIP,   UNFIT}},
+    {"replication",      check_replication,      NULL,                  {FORCE,  SKIP,   WARN,   SKIP,   UNFIT}},
     {"machines",         check_machines,         NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     {"instances",        NULL,                   check_instances,       {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
     {"machine-of-cycle", check_machine_of_cycle, NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, WARN}},
     {"lost-data",        check_lost_data,        NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
-    {"needs",            check_needs,            NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
+    {"needs",            check_needs,            NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   UNFIT}},
     {"needs-cycle",      check_needs_cycle,      NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, WARN}},
+    {"url-network",      check_url_network,      NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, UNFIT}},
     {"urls",             NULL,                   check_urls,            {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     {"proxy-rules",      NULL,                   check_proxy_rules,     {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     /* Without its passwords, a site stays closed. */
-    {"passwords",        check_passwords,        NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
+    {"passwords",        check_passwords,        NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   UNFIT}},
     /* The reason of an automatic rollback names them. */
     {"lost-guards",      check_lost_guards,      NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     /* A rollback is meant to go back. */
@@ -139,7 +146,44 @@ int changes_check(struct unit_changes *changes, struct err *err)
     CHANGES_FOREACH (change, changes)
         strlist_done(&change->warnings);
     for (size_t i = 0; i < ARRAY_SIZE(checks) && r == 0; i++)
-        if (checks[i].verdicts[changes->way] != CHECK_SKIP)
+        if (checks[i].verdicts[changes->way] != CHECK_SKIP && checks[i].verdicts[changes->way] != CHECK_UNFIT)
             r = run(changes, &checks[i], err);
+    return r;
+}
+
+/* A template stands for its replicas. */
+unsigned check_fit_inputs(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct requirements *r = registry_wanted_requirements(unit);
+    unsigned inputs = 0;
+
+    if (registry_history_owner(registry, unit) != unit || registry_wanted_state(unit) == UNIT_STATE_INACTIVE)
+        return 0;
+    if (r->mirror.interval_ms > 0 || r->mirror.max_loss_ms > 0)
+        inputs |= FIT_MACHINES | FIT_SETTINGS;
+    if (unit_name_is_template(unit->name) && (r->update.start_first || r->state.is_replicated))
+        inputs |= FIT_MACHINES;
+    if (r->update.start_first && r->state.follows_setting)
+        inputs |= FIT_SETTINGS;
+    if (r->publish.count > 0 || (r->quadlet != NULL && r->service.known.count + r->service.aliases.count > 0))
+        inputs |= FIT_SETTINGS;
+    if (r->publish.guard_count > 0)
+        inputs |= FIT_CREDENTIALS;
+    return inputs;
+}
+
+int check_fit(const struct registry *registry, const struct scheduler *scheduler,
+              const struct registry_unit *unit, struct err *err)
+{
+    _cleanup_(changes_done) struct unit_changes changes = {0};
+    int r = 0;
+
+    if (check_fit_inputs(registry, unit) == 0)
+        return 0;
+    changes_init(&changes, WAY_STORED, registry, scheduler, 1);
+    changes_add_stored(&changes, unit);
+    for (size_t i = 0; i < ARRAY_SIZE(checks) && r == 0; i++)
+        if (checks[i].verdicts[WAY_STORED] == CHECK_UNFIT)
+            r = checks[i].each(&changes, changes.items, err);
     return r;
 }

@@ -8,12 +8,6 @@
 #include "units/cycle.h"
 #include "units/name.h"
 
-/* A cycle that is stored already refuses only new files, so that its units can be stopped and restarted. */
-static bool is_checked(const struct unit_changes *changes, const struct unit_change *change)
-{
-    return changes->way == WAY_STORED || change_is_new(change);
-}
-
 static void add_missing(struct strlist *list, const struct strlist *names)
 {
     for (size_t i = 0; i < names->count; i++)
@@ -79,7 +73,7 @@ int check_machine_of_cycle(struct unit_changes *changes, struct unit_change *cha
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
-    if (is_checked(changes, change) && change_first_instance(change)->machine_of.count > 0)
+    if (change_is_judged(changes, change) && change_first_instance(change)->machine_of.count > 0)
         change_add_instances(changes, change, &names);
     return names.count > 0 ? find_cycle(changes, "MachineOf", names.items[0], peers_of, changes, err) : 0;
 }
@@ -158,7 +152,7 @@ int check_needs_cycle(struct unit_changes *changes, struct unit_change *change, 
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
-    if (is_checked(changes, change) && may_close_cycle(change_first_instance(change)))
+    if (change_is_judged(changes, change) && may_close_cycle(change_first_instance(change)))
         add_names(change->name, change_first_instance(change), &names);
     if (names.count == 0)
         return 0;

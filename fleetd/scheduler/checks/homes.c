@@ -116,7 +116,7 @@ int check_sticky_order(struct unit_changes *changes, struct unit_change *change,
 {
     const struct registry_unit *sticky;
 
-    if (!change_is_new(change) || change->is_from_template ||
+    if (!change_is_judged(changes, change) || change->is_from_template ||
         !check_escapes_sticky_state(changes->registry, change->requirements))
         return 0;
     if (change->back_to == NULL)

@@ -84,7 +84,7 @@ static int check_machine_count(const struct registry *registry, const struct req
         _cleanup_(freep) char *unmet =
             plan_unmet_option(&(struct plan_facts){.machines = &machines[i], .machine_count = 1}, r);
 
-        fitting += unmet == NULL;
+        fitting += unmet == NULL && !registry_machine(registry, machines[i].id)->leaving;
     }
     return fitting >= 2
                ? 0
@@ -102,7 +102,7 @@ static int check_voters(const struct registry *registry, struct err *err)
     uint64_t voters = 0;
 
     for (size_t i = 0; i < count; i++)
-        voters += !machines[i]->no_store && machines[i]->vote != VOTE_NEVER &&
+        voters += !machines[i]->no_store && !machines[i]->leaving && machines[i]->vote != VOTE_NEVER &&
                   registry_trusts_machine(registry, machines[i]->id);
     return earlier_ms(voters, registry_setting_number(registry, SETTING_VOTERS)) >= VOTERS_MIN
                ? 0
@@ -141,7 +141,7 @@ int check_mirror(struct unit_changes *changes, struct unit_change *change, struc
     struct mirror_rules rules = {0};
     uint64_t stop_ms = 0;
 
-    if (!change_is_new(change) || !has_mirror(changes) ||
+    if (!change_is_judged(changes, change) || !has_mirror(changes) ||
         registry_level(changes->registry) < FEATURE_LEVEL_MIRRORS)
         return 0;
     if (own->mirror.interval_ms > 0 && !registry_is_sticky(changes->registry, own))

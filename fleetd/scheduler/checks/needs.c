@@ -153,7 +153,8 @@ int check_needs(struct unit_changes *changes, struct unit_change *change, struct
 
     if (r == 0)
         r = check_restricted_family(changes->registry, &change->requirements->service, err);
-    for (size_t i = 0; i < jobs->count && r == 0; i++)
+    /* A stored unit waits for such a job, and its status says why. */
+    for (size_t i = 0; i < jobs->count && r == 0 && changes->way != WAY_STORED; i++)
         r = check_job(changes, change, jobs->items[i], err);
     return r;
 }

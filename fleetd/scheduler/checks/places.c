@@ -30,7 +30,7 @@ int check_spare_machine(struct unit_changes *changes, struct unit_change *change
     if (!change->applies || !r->update.start_first || !unit_name_is_template(change->name))
         return 0;
     replica = registry_replica_name(change->name, 1);
-    registry_machines(changes->registry, &machines);
+    machines = changes_count_members(changes);
     if (change->replicas < machines ||
         !(placement_keeps_apart(&r->placement) || requirements_glob_any(&r->conflicts, replica)))
         return 0;
@@ -75,8 +75,7 @@ int check_replication(struct unit_changes *changes, struct unit_change *change, 
 {
     const struct requirements *r = change->requirements;
     _cleanup_(freep) char *replica = NULL, *text = NULL;
-    size_t count, members = 0;
-    const struct registry_machine *const *machines = registry_machines(changes->registry, &count);
+    size_t members;
 
     if (!r->state.is_replicated || !unit_name_is_template(change->name))
         return 0;
@@ -85,12 +84,13 @@ int check_replication(struct unit_changes *changes, struct unit_change *change, 
         change_warn(change, "its instances may share a machine, and be lost together: add MaxPer=machine=1");
         return 0;
     }
-    for (size_t i = 0; i < count; i++)
-        members += machines[i]->registered;
+    members = changes_count_members(changes);
     if (change->replicas <= members)
         return 0;
     text = xasprintf("it replicates its data on %u machines, but the cluster has only %zu: join %zu more",
                      change->replicas, members, change->replicas - members);
+    if (changes->way == WAY_STORED)
+        return err_set(err, -EINVAL, "%s", text);
     if (!changes->expects_machines && (change->before == NULL || change->before->replicas.number_count == 0))
         return err_set(err, -EINVAL, "%s", text);
     change_warn(change, "%s", text);

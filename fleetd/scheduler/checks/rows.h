@@ -42,7 +42,7 @@ check_each check_takeover;
 /* ties.c */
 check_all check_ties;
 /* urls.c */
-check_each check_older_proxy, check_passwords, check_lost_guards;
+check_each check_url_network, check_older_proxy, check_passwords, check_lost_guards;
 check_all check_urls, check_proxy_rules;
 
 /* Refuses a cluster without a service network, with the command that sets a free range. 'feature' needs the

@@ -169,20 +169,24 @@ static void warn_of_gaps(struct unit_changes *changes, const struct owners *owne
                 warn_of_gap(changes, rules, name_map_name(owner), owner->unit);
 }
 
+int check_url_network(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    return change->requirements->publish.count > 0 ? check_require_network(changes, "Publish=", err) : 0;
+}
+
 int check_urls(struct unit_changes *changes, struct unit_change **culprit, struct err *err)
 {
     _cleanup_(owners_done) struct owners owners = {0};
     bool is_new = false;
 
     CHANGES_FOREACH (change, changes) {
-        int r;
+        int r = 0;
 
         if (change->requirements == NULL || change->requirements->publish.count == 0)
             continue;
         if (owners.url_count == 0)
             claim_stored(&owners, changes);
-        r = check_require_network(changes, "Publish=", err);
-        if (r >= 0 && route_table_is_displaced_by(registry_credential(changes->registry, CREDENTIAL_ROUTES)))
+        if (route_table_is_displaced_by(registry_credential(changes->registry, CREDENTIAL_ROUTES)))
             r = err_set(err, -EINVAL,
                         "Publish= needs the name of your credential " CREDENTIAL_ROUTES
                         " for the route table; store the value under another name, and remove this one");

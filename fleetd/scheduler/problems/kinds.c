@@ -58,6 +58,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                              "fleetctl stop %s"},
     [PROBLEM_UNIT_CONFLICT] = {"unit-conflict", SEVERITY_WARNING, "%s conflicts with another unit",
                                "fleetctl cat %s"},
+    [PROBLEM_CLUSTER_UNFIT] = {"cluster-unfit", SEVERITY_WARNING, "the cluster no longer fits %s",
+                               "fleetctl cat %s"},
     [PROBLEM_FILE_MISSING] = {"file-missing", SEVERITY_WARNING, "a file of %s is missing", "fleetctl cat %s"},
     [PROBLEM_NO_SPARE_ROOM] = {"no-spare-room", SEVERITY_WARNING, "no spare capacity for a machine loss",
                                "fleetctl plan --lose-any"},

@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/problems/conflicts.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/problems/spare_room.h"
+#include "fleetd/scheduler/problems/unfit.h"
 #include "raftstore/registry/registry.h"
 
 /* A unit is flapping if systemd has restarted it this often within this time. */
@@ -86,6 +87,7 @@ struct problems {
     struct cluster_health cluster_health;
     struct spare_room spare_room;
     struct conflicts conflicts;
+    struct unfit unfit;
     struct name_set missing_files; /* By hash. */
     bool knows_files;              /* The file store has said which files it lacks. */
 };

@@ -143,6 +143,7 @@ void scheduler_init_problems(struct scheduler *scheduler)
 void scheduler_forget_problems(struct scheduler *scheduler)
 {
     conflicts_done(&scheduler->problems->conflicts);
+    unfit_done(&scheduler->problems->unfit);
     problems_free(scheduler->problems);
 }
 
@@ -165,6 +166,7 @@ static void find(const struct scheduler *scheduler, struct subject *subject, str
         restarts_expire(scheduler, subject);
         problems_find_missing_file(scheduler, subject->name, out);
         conflicts_find(scheduler, subject->name, out);
+        unfit_find(scheduler, subject->name, out);
         problems_find_in_notices(scheduler, subject->name, out);
         problems_find_in_unit(scheduler, subject->name, out);
         break;
@@ -257,7 +259,8 @@ static void note_unit(struct scheduler *scheduler, const char *name)
         subject == NULL || (subject->tracked == NULL && name_map_count(&subject->restarts) == 0 &&
                             subject->absent_machine == NULL);
 
-    if (was_well && !conflicts_has(scheduler, name) && scheduler_missing_file(scheduler, name) == NULL &&
+    if (was_well && !conflicts_has(scheduler, name) && !unfit_is_due(scheduler, name) &&
+        scheduler_missing_file(scheduler, name) == NULL &&
         registry_notices_of(scheduler->registry, name) == NULL &&
         problems_unit_is_plainly_well(scheduler, name)) {
         if (subject != NULL) {
@@ -291,6 +294,7 @@ void scheduler_review_problems(struct scheduler *scheduler, struct effects *out)
         store_all(scheduler);
     spare_room_review(scheduler);
     conflicts_review(scheduler);
+    unfit_review(scheduler);
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         if (gathers_reports(scheduler, mark->found))
             subject_enqueue(problems, subject_get(problems, SUBJECT_UNIT, mark->unit), QUEUE_SOON,

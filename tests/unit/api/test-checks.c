@@ -23,7 +23,8 @@
 
 struct fault {
     const char *check;
-    const char *verdicts; /* For each way: R refuses, W warns, and "-" says nothing. */
+    const char *verdicts; /* For each way: R refuses, W warns, and "-" says nothing. For a stored unit, R is
+                             the problem cluster-unfit. */
     const char *unit;
     const char *good, *bad; /* The present file, and the one that each way brings. */
     const char *said;
@@ -152,10 +153,10 @@ static const struct fault faults[] = {
     {"stays-sticky", "--W--", X, STATE("x"), RUNS, .said = "is not sticky"},
     {"other-data", "--R--", X, STATE("x"), STATE("old"), .said = "would give it other data"},
     {"lost-additions", "--W--", X, STATE("x") MIRRORED, STATE("x"), .said = "its data loses its mirror"},
-    {"sticky-order", "RRRR-", X, STATE("x"), STATE("x") FLEET "UpdateOrder=start-first\n", .said = "stop-first"},
-    {"mirror", "RRW--", X, STATE("x"), STATE("x") MIRRORED "FailoverMaxLossSec=1min\n", .said = "needs three voters"},
+    {"sticky-order", "RRRRR", X, STATE("x"), STATE("x") FLEET "UpdateOrder=start-first\n", .said = "stop-first"},
+    {"mirror", "RRW-R", X, STATE("x"), STATE("x") MIRRORED "FailoverMaxLossSec=1min\n", .said = "needs three voters"},
     {"global-template", "RRRR-", XS, REPLICAS, RUNS FLEET "Global=yes\n", .said = "cannot become global"},
-    {"spare-machine", "R-W--", XS, REPLICAS, REPLICAS "UpdateOrder=start-first\nConflicts=x@*\n", .said = "needs a machine without a replica"},
+    {"spare-machine", "R-W-R", XS, REPLICAS, REPLICAS "UpdateOrder=start-first\nConflicts=x@*\n", .said = "needs a machine without a replica"},
     {"replication", "W-W--", XS, REPLICAS, REPLICAS "ReplicatedState=yes\n", .said = "may share a machine"},
     {"machines", "RRRR-", X, RUNS, RUNS FLEET "MachineMetadata=role=none\n", .said = "no machine has"},
     {"instances", "R-W--", XS, REPLICAS, REPLICAS "Announce=6553%i\n", .said = "65536", .prepare = is_scaled_up},
@@ -165,11 +166,12 @@ static const struct fault faults[] = {
     {"needs", "RRW--", X, RUNS, RUNS FLEET "Needs=other.service\n", .said = "is not a job", .other = RUNS},
     {"needs-cycle", "RRRRW", X, RUNS FLEET "Announce=80\n", RUNS FLEET "Announce=80\nNeeds=other\n", .said = "Needs forms a cycle",
      .other = RUNS FLEET "Announce=81\nNeeds=x\n"},
+    {"url-network", "RRRRR", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "Publish= needs a service network", .prepare = has_no_network},
     {"urls", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "is taken by other.service",
      .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
     {"proxy-rules", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishAllow=192.0.2.1\n", .said = "would ignore this rule",
      .other = RUNS "LoadCredential=fleet.routes\n" FLEET "ProxyRules=password redirect\n"},
-    {"passwords", "RRW--", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishPassword=staff\n", .said = "publish.password.staff"},
+    {"passwords", "RRW-R", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishPassword=staff\n", .said = "publish.password.staff"},
     {"lost-guards", "W-W--", X, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishAllow=192.0.2.1\n",
      RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "removes the PublishAllow="},
     {"addon-version", "RR---", X, RUNS FLEET "AddOn=x 2\n", RUNS FLEET "AddOn=x 1\n", .said = "the older version 1"},
@@ -268,6 +270,8 @@ static bool check_in_leader(struct world *world, const struct fault *fault, enum
     if (way < WAY_ROLLBACK)
         changes.items[0].back_to = NULL;
     r = changes_check(&changes, &err);
+    if (way == WAY_STORED && r == 0)
+        r = check_fit(world->registry, &world->scheduler, changes.items[0].before, &err);
     *ret = r < 0 ? xstrdup(err.text) : strlist_join(&changes.items[0].warnings, "\n");
     return r < 0;
 }
@@ -341,6 +345,28 @@ static void every_check_meets_its_fault_on_every_way(void **state)
             wrong += !walk(&faults[i], way);
     }
     assert_int_equal(wrong, 0);
+}
+
+/* The table's faults of these two rows are not those that depend on the cluster. */
+static void a_stored_unit_is_unfit_for_too_few_machines_or_no_network(void **state)
+{
+    struct world *world = *state;
+    struct err err = {0};
+
+    store(world, XS, STATE("x") FLEET "Replicas=9\nReplicatedState=yes\nMaxPer=machine=1\n");
+    ask(world, "POST", V1 "/units", "{\"units\":[{\"name\":\"" XS "\",\"replicas\":9}]}");
+    assert_int_equal(check_fit(world->registry, &world->scheduler, registry_unit(world->registry, XS), &err),
+                     -EINVAL);
+    assert_non_null(strstr(err.text, "it replicates its data on 9 machines"));
+
+    store(world, X, CONTAINER("x", "x") FLEET "Needs=db\nRestrictServices=yes\n");
+    set_setting(world, "service_network", "10.96.0.0/16");
+    assert_int_equal(check_fit(world->registry, &world->scheduler, registry_unit(world->registry, X), &err),
+                     0);
+    has_no_network(world);
+    assert_int_equal(check_fit(world->registry, &world->scheduler, registry_unit(world->registry, X), &err),
+                     -EINVAL);
+    assert_non_null(strstr(err.text, "needs a service network"));
 }
 
 static void applies(struct world *world, const char *name, const char *text, unsigned status)
@@ -451,6 +477,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_check_meets_its_fault_on_every_way),
+        NEWEST(a_stored_unit_is_unfit_for_too_few_machines_or_no_network),
         NEWEST(a_stored_cycle_refuses_no_stop),
         NEWEST(a_revision_that_waits_for_its_rollout_counts_in_a_cycle),
         NEWEST(replicas_form_no_cycle),

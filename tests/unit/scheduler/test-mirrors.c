@@ -785,6 +785,26 @@ static void test_a_new_leader_does_not_deny_the_copy_of_a_lost_mirror(void **sta
 
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
+static void test_a_cluster_that_apply_would_refuse_is_a_problem(void **state)
+{
+    const char *other;
+
+    begin(AUTOMATIC);
+    assert_int_equal(scheduler_problem_count(w->scheduler, PROBLEM_CLUSTER_UNFIT), 0);
+    cluster_sets(w, "service_network", "10.96.0.0/16");
+    assert_int_equal(scheduler_problem_count(w->scheduler, PROBLEM_CLUSTER_UNFIT), 0);
+    other = home() == 'c' ? "b" : "c";
+    is_removed(w, other);
+    assert_piece(problem(PROBLEM_CLUSTER_UNFIT), "needs three voters");
+    leads(w);
+    assert_piece(problem(PROBLEM_CLUSTER_UNFIT), "needs three voters");
+    registers(w, "d", NULL);
+    assert_int_equal(scheduler_problem_count(w->scheduler, PROBLEM_CLUSTER_UNFIT), 0);
+    scheduler_set_ttl(w->scheduler, 300000, w->now_ms);
+    registers(w, "e", NULL); /* Any input begins a turn. */
+    assert_piece(problem(PROBLEM_CLUSTER_UNFIT), "cannot be kept");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -835,6 +855,7 @@ int main(void)
         TEST(test_a_new_leader_keeps_the_problem_of_a_mirror),
         TEST(test_a_snapshot_has_mirrors_and_tied_leases),
         TEST(test_no_copy_from_before_a_restore_is_trusted),
+        cmocka_unit_test_teardown(test_a_cluster_that_apply_would_refuse_is_a_problem, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
