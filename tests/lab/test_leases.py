@@ -3,7 +3,10 @@
 
 from __future__ import annotations
 
+import json
+import time
 from collections.abc import Callable
+from typing import Any
 
 import patience
 from copies import assert_alone, copies, prepare
@@ -104,6 +107,51 @@ def test_fleetd_is_killed_and_its_host_cut_off(cluster: Cluster) -> None:
     home.systemctl("stop", "fleetd")
     home.cut()
     check_moves(cluster, home, before, end)
+
+
+def lease_stops(cluster: Cluster, since_ms: float) -> list[dict[str, Any]]:
+    lines = cluster.ctl(cluster.hosts[0], "events", "--kind=unit.lease-stopped", "--lines=all", "-o", "json").stdout
+    return [event for event in map(json.loads, lines.splitlines()) if event["began"] >= since_ms]
+
+
+@lab_test(tier="long", deadline_s=180)
+def test_each_stop_by_the_lease_is_one_event(cluster: Cluster) -> None:
+    """First no host has a leader, and the units start again where they were. Then one host is away, and its units leave."""
+    before = start_all(cluster)
+    home = cluster.hosts[1]
+    cut_ms = time.time() * 1000
+    for host in cluster.hosts:
+        host.cut()
+    wait_until(lambda: lives(cluster.hosts, "leased@*"), MOVED_S, "the leases to end", accept=lambda now: not now)
+    stopped_ms = time.time() * 1000
+    home.systemctl("restart", "--no-block", "fleetd")
+    affected = "affected units: " + ", ".join(sorted(of_host(before, home))) + "\n"
+    wait_until(lambda: cluster.ctl(home, "status", check=False).stdout, 40, "status to name the stopped units",
+               accept=lambda shown: affected in shown and "this host's lease has ended" in shown)
+    mended_ms = time.time() * 1000
+    for host in cluster.hosts:
+        host.mend()
+    wait_once_each(cluster.hosts, before, 40)
+    events = wait_until(lambda: lease_stops(cluster, cut_ms), 30, "an event for each unit",
+                        accept=lambda events: len(events) >= len(before))
+    assert sorted(event["unit"] for event in events) == sorted(before), events
+    for event in events:
+        assert event["severity"] == "warning" and event["began"] <= stopped_ms, event
+        assert mended_ms <= event["began"] + event["durationMs"] <= time.time() * 1000, event
+
+    cluster.wait_ready(3)
+    running = lives(cluster.hosts, "leased@*")
+    away = next(host for host in others_of(cluster, cluster.wait_leader()) if of_host(running, host))
+    away.cut()
+    wait_once_each(others_of(cluster, away), running, 2 * MOVED_S)
+    away.mend()
+    expected = len(before) + len(of_host(running, away))
+    events = wait_until(lambda: lease_stops(cluster, cut_ms), 30, "the events of the host that was away",
+                        accept=lambda events: len(events) >= expected)
+    assert all(event["hostname"] == away.name and "no longer to run there" in event["reason"] for event in events[len(before):])
+    wait_until(lambda: [host.read("/run/fleet/lease.stops") for host in cluster.hosts], 30, "the hosts to forget their stops",
+               accept=lambda files: not any(files))
+    assert len(lease_stops(cluster, cut_ms)) == expected
 
 
 @lab_test(tier="long", deadline_s=60)
