@@ -41,11 +41,6 @@ const char *fit_to_string(enum fit fit)
     return words[fit];
 }
 
-char *fit_machine_name(const char *id)
-{
-    return strlen(id) > SHORT_ID_SIZE ? xasprintf("%.*s...", SHORT_ID_SIZE, id) : xstrdup(id);
-}
-
 static bool other_has_prefix(const struct cluster *c, uint32_t machine, const char *prefix)
 {
     const uint32_t rank = c->ranks[machine], *by_id = c->by_id.items;

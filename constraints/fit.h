@@ -54,6 +54,3 @@ struct plan_denial fit_denied_credential(const struct plan_machine *m, const str
 
 /* "zone=a or zone=b". The caller owns it. */
 char *fit_metadata_text(const struct requirements_metadata *wanted);
-
-/* A machine's id, shortened for people: "2444264c..." The caller owns it. */
-char *fit_machine_name(const char *id);

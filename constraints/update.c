@@ -82,7 +82,6 @@ static void detach_global(struct planner *p, uint32_t id)
 static char *find_cause(const struct planner *p, uint32_t id, uint32_t machine)
 {
     const struct cluster_unit *unit = &p->cluster.units[id];
-    _cleanup_(freep) char *name = NULL;
     const char *why;
 
     if (!unit->active)
@@ -91,12 +90,12 @@ static char *find_cause(const struct planner *p, uint32_t id, uint32_t machine)
         return xstrdup("a global unit is not placed on a single machine");
     if (machine != NONE && (!p->cluster.machines[machine]->lost || unit->facts->pinned))
         return NULL;
-    name = fit_machine_name(unit->facts->target);
     if (machine == NONE)
-        return xasprintf("machine %s is unknown", name);
+        return xstrdup("its machine was removed");
     why = p->cluster.machines[machine]->drain_cause;
     /* "is being drained" has become "was" when a user reads the reason. */
-    return xasprintf("machine %s was%s", name, why != NULL ? why + strlen("is") : " lost");
+    return xasprintf("machine %s was%s", cluster_machine_name(&p->cluster, machine),
+                     why != NULL ? why + strlen("is") : " lost");
 }
 
 /* A kept copy may keep global units off its machine. */

@@ -38,7 +38,7 @@ static const char *const names[ERA_COUNT] = {
         "--lost --network --no-build --now --package --prepare --replace-machine --snapshot --undo "
         "--regenerate "
         "--update-credentials ",
-    [ERA_3_3] = " list-releases --release ",
+    [ERA_3_3] = " list-releases --hostnames --release ",
 };
 
 static enum era era_of(const char *name)
@@ -49,6 +49,11 @@ static enum era era_of(const char *name)
         if (names[era] != NULL && strstr(names[era], word) != NULL)
             return era;
     return ERA_UNLISTED;
+}
+
+bool abbreviation_is_of_first_fleet(const char *verb)
+{
+    return era_of(verb) == ERA_FIRST_FLEET || streq(verb, "destroy");
 }
 
 void abbreviation_offer(struct abbreviation *abbreviation, const char *name, const void *meaning)

@@ -3,6 +3,8 @@
  * oldest one is meant. So a new name breaks no script. */
 #pragma once
 
+#include <stdbool.h>
+
 /* Set 'prefix', and then offer all names. Options have their two dashes. */
 struct abbreviation {
     const char *prefix;
@@ -12,3 +14,6 @@ struct abbreviation {
 
 /* Several names may have the same 'meaning'. */
 void abbreviation_offer(struct abbreviation *abbreviation, const char *name, const void *meaning);
+
+/* Whether the first fleet had this verb. */
+bool abbreviation_is_of_first_fleet(const char *verb);

@@ -27,6 +27,7 @@ void ctl_done(struct ctl *ctl)
 {
     json_decref(ctl->hostnames);
     json_decref(ctl->machines);
+    json_decref(ctl->removed_machines);
     json_decref(ctl->applications);
     json_decref(ctl->urls_before);
     strlist_done(&ctl->uploaded);
@@ -176,41 +177,109 @@ static void add_machine(struct ctl *ctl, const json_t *machine)
     json_object_set_new(ctl->hostnames, hostname, json_integer(ctl_api_number(ctl->hostnames, hostname) + 1));
 }
 
+static void read_machines(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *list = NULL;
+
+    if (ctl->machines != NULL)
+        return;
+    ctl->machines = json_object();
+    ctl->hostnames = json_object();
+    /* If this fails, only names and addresses are missing: the list itself was read. */
+    if (ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, NULL) == 0)
+        JSON_FOREACH (machine, list)
+            add_machine(ctl, machine);
+}
+
 const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
 {
-    if (ctl->machines == NULL) {
-        _cleanup_(json_decrefp) json_t *list = NULL;
-
-        ctl->machines = json_object();
-        ctl->hostnames = json_object();
-        /* If this fails, only addresses are missing: the list itself was read. */
-        if (ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, NULL) == 0)
-            JSON_FOREACH (machine, list)
-                add_machine(ctl, machine);
-    }
+    read_machines(ctl);
     return json_object_get(ctl->machines, machine_id);
 }
 
-char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip)
+bool ctl_has_member_named(struct ctl *ctl, const char *hostname)
 {
-    static int is_terminal = -1; /* Asked once: a list may have 200,000 rows. */
-    const char *hostname;
+    read_machines(ctl);
+    return json_object_get(ctl->hostnames, hostname) != NULL;
+}
 
-    if (is_terminal < 0)
-        is_terminal = isatty(STDOUT_FILENO);
-    if (ctl->options.full || !is_terminal)
-        return ctl_id_legend(ctl, machine_id, ip);
-    hostname = ctl_api_text(ctl_machine(ctl, machine_id), "hostname");
-    if (hostname[0] == '\0' || ctl_api_number(ctl->hostnames, hostname) > 1)
-        return ctl_id_legend(ctl, machine_id, ip);
-    return utf8_plain(hostname, SIZE_MAX);
+const json_t *ctl_removed_machines(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *list = NULL;
+
+    if (ctl->removed_machines != NULL)
+        return ctl->removed_machines;
+    ctl->removed_machines = json_object();
+    /* An older leader lists its members instead. */
+    if (ctl_read_all(ctl, "machines?removed=only", "machines", true, &list, NULL) == 0)
+        JSON_FOREACH (machine, list)
+            if (ctl_api_flag(machine, "removed"))
+                json_object_set(ctl->removed_machines, ctl_api_text(machine, "id"), (json_t *)machine);
+    return ctl->removed_machines;
+}
+
+const char *ctl_known_hostname(struct ctl *ctl, const char *machine_id)
+{
+    if (machine_id[0] == '\0')
+        return "";
+    return ctl_api_text(
+        ctl_machine(ctl, machine_id) ?: json_object_get(ctl_removed_machines(ctl), machine_id), "hostname");
 }
 
 const char *ctl_hostname(struct ctl *ctl, const char *machine_id)
 {
-    const char *hostname = ctl_api_text(ctl_machine(ctl, machine_id), "hostname");
+    const char *hostname = ctl_known_hostname(ctl, machine_id);
 
     return hostname[0] != '\0' ? hostname : machine_id;
+}
+
+/* Whether another member has the machine's host name. */
+static bool is_name_taken(struct ctl *ctl, const char *machine_id)
+{
+    const json_int_t own = ctl_machine(ctl, machine_id) != NULL;
+
+    return ctl_api_number(ctl->hostnames, ctl_known_hostname(ctl, machine_id)) > own;
+}
+
+const char *ctl_machine_argument(struct ctl *ctl, const char *machine_id)
+{
+    if (ctl_machine(ctl, machine_id) == NULL || is_name_taken(ctl, machine_id))
+        return machine_id;
+    return ctl_hostname(ctl, machine_id);
+}
+
+static bool is_read_by_person(const struct ctl *ctl)
+{
+    static int is_terminal = -1; /* Asked once: a list may have 200,000 rows. */
+
+    if (is_terminal < 0)
+        is_terminal = isatty(STDOUT_FILENO);
+    return is_terminal || ctl->options.hostnames;
+}
+
+char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip)
+{
+    if (ctl->options.full || !is_read_by_person(ctl))
+        return ctl_id_legend(ctl, machine_id, ip);
+    if (ctl_known_hostname(ctl, machine_id)[0] == '\0' || is_name_taken(ctl, machine_id))
+        return ctl_id_legend(ctl, machine_id, ip);
+    return utf8_plain(ctl_hostname(ctl, machine_id), SIZE_MAX);
+}
+
+char *ctl_machine_name(struct ctl *ctl, const char *machine_id, const char *ip)
+{
+    const bool needs_id = ctl->options.full || (ctl->is_first_fleet_verb && !is_read_by_person(ctl));
+    char *name;
+
+    if (machine_id[0] == '\0')
+        return xstrdup("");
+    if (needs_id || ctl_known_hostname(ctl, machine_id)[0] == '\0')
+        return ctl_id_legend(ctl, machine_id, ip ?: ctl_api_text(ctl_machine(ctl, machine_id), "primaryIP"));
+    if (!is_name_taken(ctl, machine_id))
+        return utf8_plain(ctl_hostname(ctl, machine_id), SIZE_MAX);
+    name = xasprintf("%s (%.8s)", ctl_hostname(ctl, machine_id), machine_id);
+    utf8_make_plain(name);
+    return name;
 }
 
 void ctl_note_left_out(const json_t *answer)

@@ -28,8 +28,10 @@ struct ctl {
     struct selector selector; /* What the options --label say; empty without them. */
     struct ctl_api *api;      /* NULL for a verb that works offline. */
     bool stale;               /* Without a leader: one host answers from its own registry. */
+    bool is_first_fleet_verb; /* Its output in a pipe must stay as it is. */
     json_t *hostnames;        /* Host name -> how many of 'machines' have it. */
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
+    json_t *removed_machines; /* The same for ctl_removed_machines(). */
     json_t *applications;     /* Argument -> the application that it names; NULL: none does. */
     struct read_meter read_meter;
     struct builds *builds;   /* See builds/builds.h. */
@@ -64,14 +66,30 @@ int ctl_read_short(struct ctl *ctl, const char *resource, const char *key, size_
  * id; without the address if 'ip' is "". The caller owns it. */
 char *ctl_id_legend(const struct ctl *ctl, const char *machine_id, const char *ip);
 
-/* Names a machine in a list or a progress line: on a terminal by its host name, unless --full is given or
- * another machine has the same one; otherwise like ctl_id_legend(). The caller owns it. */
+/* Names a machine in a column: on a terminal by its host name, unless --full is given or another machine has
+ * the same one; otherwise like ctl_id_legend(). The caller owns it. */
 char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip);
 
-/* Returns the machine with this id, as in GET /machines, or NULL. The first call reads all machines. */
+/* Names a machine in a sentence, also after its removal: "node2", or "node2 (1234abcd)" if another machine
+ * has that name. It is ctl_id_legend() with --full, and if a command of the first fleet writes to a pipe.
+ * 'ip' may be NULL. "" without an id. The caller owns it. */
+char *ctl_machine_name(struct ctl *ctl, const char *machine_id, const char *ip);
+
+/* Names a machine in a printed command: by its host name if that selects it, and otherwise by its id.
+ * Borrowed. */
+const char *ctl_machine_argument(struct ctl *ctl, const char *machine_id);
+
+/* Returns the member with this id, as in GET /machines, or NULL. The first call reads all machines. */
 const json_t *ctl_machine(struct ctl *ctl, const char *machine_id);
 
-/* Returns the machine's host name, or 'machine_id' if it is not known. Borrowed. */
+bool ctl_has_member_named(struct ctl *ctl, const char *hostname);
+
+/* Returns the removed machines as an object, by their ids. The first call reads them. */
+const json_t *ctl_removed_machines(struct ctl *ctl);
+
+/* Return the host name of a member or a removed machine. If it is not known, they return "" and 'machine_id'.
+ * Borrowed. */
+const char *ctl_known_hostname(struct ctl *ctl, const char *machine_id);
 const char *ctl_hostname(struct ctl *ctl, const char *machine_id);
 
 /* Prints how many machines with a unit were not asked, if the API's 'answer' has their number. */

@@ -8,7 +8,6 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetctl/client/api.h"
-#include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 
 int machine_find(const json_t *machines, const char *word, const json_t **ret, struct err *err)
@@ -68,7 +67,7 @@ int machine_read_ids(struct ctl *ctl, const struct strlist *args, json_t *ids)
 void machine_print_each(struct ctl *ctl, const json_t *ids, const char *what)
 {
     JSON_FOREACH (id, ids) {
-        _cleanup_(freep) char *legend = listing_legend(ctl, json_string_value(id));
+        _cleanup_(freep) char *legend = ctl_machine_name(ctl, json_string_value(id), NULL);
 
         print_line("Machine %s %s", legend, what);
     }

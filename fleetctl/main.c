@@ -5,6 +5,7 @@
 #include <locale.h>
 
 #include "base/log.h"
+#include "fleetctl/abbreviation.h"
 #include "fleetctl/applications/arguments.h"
 #include "fleetctl/builds/builds.h"
 #include "fleetctl/client/routes.h"
@@ -80,6 +81,7 @@ static int run_verb(struct ctl *ctl, const struct verb *verb, const struct strli
         return r;
     if (STR_INDEX(about_host, verb->name) >= 0 && api_routes_require_one(&ctl->options, &err) < 0)
         return usage(NULL, err.text);
+    ctl->is_first_fleet_verb = abbreviation_is_of_first_fleet(verb->name);
     if (!verb->offline) {
         r = ctl_api_new(&ctl->options, &ctl->api, &err);
         if (r < 0)

@@ -290,6 +290,7 @@ static const struct row {
     {"strict-host-key-checking", 0, TRISTATE, FIELD(host_key_checking), NULL,
      "ssh: =false accepts any host key"},
     {"known-hosts-file", 0, TEXT, FIELD(known_hosts_file), "FILE", "ssh: read host keys from this file"},
+    {"hostnames", 0, BOOL, FIELD(hostnames), NULL, "name machines by host name, also in a pipe"},
     {"debug", 0, BOOL, FIELD(debug), NULL, "print every request on stderr"},
     {"no-pager", .kind = IGNORED_BOOL}, /* There is no pager. */
     {"driver", 0, TEXT, FIELD(driver), "API", NULL},

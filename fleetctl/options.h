@@ -121,7 +121,8 @@ struct ctl_options {
     enum output_mode output;
     bool has_journal_format; /* An --output has named one of journalctl's formats. */
     bool automatic;
-    bool full, no_legend, no_block, replace, follow, debug, help, version, forward_agent, quiet, verify;
+    bool full, hostnames, no_legend, no_block, replace, follow, debug, help, version, forward_agent, quiet,
+        verify;
     int lines; /* For journals. */
     /* 0: the default deadline; negative: none; N: 2N seconds (tests/COMPATIBILITY.md §1.6.1). */
     int block_attempts;

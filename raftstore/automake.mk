@@ -77,6 +77,8 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/reboots/reboots.c raftstore/registry/reboots/reboots.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \
 	raftstore/registry/legacy.c raftstore/registry/legacy.h \
+	raftstore/registry/machine_names.c \
+	raftstore/registry/machine_names.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \
 	raftstore/registry/peers.c raftstore/registry/peers.h \

@@ -11,6 +11,7 @@ paths:
       x-releaser: true
       parameters:
         - {name: lost, in: query, schema: {type: string, enum: ["yes"]}, description: "Also lists the lost machines."}
+        - {name: removed, in: query, schema: {type: string, enum: ["only"]}, description: "Lists the latest 4096 removed machines instead, with their names. Versions before 3.3.0 ignore it."}
         - {name: stored, in: query, schema: {type: string, enum: ["yes"]}, description: "Adds storedMetadata."}
         - $ref: listAfter
         - $ref: listWaitMs
@@ -274,6 +275,7 @@ components:
         id: {type: string}
         primaryIP: {type: string}
         hostname: {type: string}
+        removed: {type: boolean, description: "Only with the parameter removed."}
         metadata: {$ref: Metadata}
         storedMetadata: {$ref: Metadata, description: "The part of the metadata that an operator or a claim has set."}
         state: {$ref: MachineState, description: "Only the leader knows it."}

@@ -95,6 +95,24 @@ static int add_time(struct events_query *query, const char *key, const char *tex
     return 0;
 }
 
+/* Adds the removed machines with this host name, unless it selects a member. Returns whether there are any.
+ */
+static bool add_removed(struct ctl *ctl, const char *word, struct events_query *query)
+{
+    const json_t *machine;
+    const char *id;
+    bool has_any = false;
+
+    if (ctl_has_member_named(ctl, word))
+        return false;
+    json_object_foreach ((json_t *)ctl_removed_machines(ctl), id, machine)
+        if (streq(ctl_api_text(machine, "hostname"), word)) {
+            add(query, "machineID", id);
+            has_any = true;
+        }
+    return has_any;
+}
+
 /* A whole ID may be that of a machine that was removed. */
 static int add_machines(struct ctl *ctl, struct events_query *query)
 {
@@ -107,7 +125,7 @@ static int add_machines(struct ctl *ctl, struct events_query *query)
 
         if (strlen(word) == ID_DIGITS && strspn(word, "0123456789abcdef") == ID_DIGITS)
             add(query, "machineID", word);
-        else
+        else if (!add_removed(ctl, word, query))
             strlist_add(&names, word);
     }
     if (names.count > 0)

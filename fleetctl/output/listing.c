@@ -51,11 +51,6 @@ char *listing_number(const json_t *entity, const char *key)
                                    : xstrdup("");
 }
 
-const char *listing_hostname(struct ctl *ctl, const char *machine_id)
-{
-    return machine_id[0] != '\0' ? ctl_api_text(ctl_machine(ctl, machine_id), "hostname") : "";
-}
-
 char *listing_hash(const struct ctl *ctl, const char *hash)
 {
     return xstrndup(hash, ctl->options.full ? strlen(hash) : strnlen(hash, HASH_SHORT));
@@ -89,7 +84,7 @@ static char *make_cell(struct ctl *ctl, const struct listing_field *field, const
     case CELL_HASH: return listing_hash(ctl, ctl_api_text(entity, key));
     case CELL_LABELS: return labels_cell(entity);
     case CELL_MACHINE: return listing_legend(ctl, ctl_api_text(entity, key));
-    case CELL_HOSTNAME: return xstrdup(listing_hostname(ctl, ctl_api_text(entity, key)));
+    case CELL_HOSTNAME: return xstrdup(ctl_known_hostname(ctl, ctl_api_text(entity, key)));
     }
     return xstrdup(ctl_api_text(entity, key));
 }
@@ -106,7 +101,7 @@ static json_t *make_json(struct ctl *ctl, const struct listing *l, const json_t 
             json_object_set_new(json, field->name, cluster_units_labels(entity));
         else if (field->kind == CELL_HOSTNAME)
             json_object_set_new(json, field->name,
-                                json_string(listing_hostname(ctl, ctl_api_text(entity, field->key))));
+                                json_string(ctl_known_hostname(ctl, ctl_api_text(entity, field->key))));
     return json;
 }
 

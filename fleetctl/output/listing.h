@@ -100,9 +100,6 @@ void listing_print_json(const struct ctl *ctl, const json_t *value);
 /* For cells: ctl_legend(), with the address from GET /machines. "" without an id. */
 char *listing_legend(struct ctl *ctl, const char *machine_id);
 
-/* For cells: the machine's host name, or "". Borrowed. */
-const char *listing_hostname(struct ctl *ctl, const char *machine_id);
-
 /* For cells: the hash, shortened without --full. */
 char *listing_hash(const struct ctl *ctl, const char *hash);
 

@@ -235,8 +235,8 @@ static bool change_members(struct setup *s)
         ok = SETUP_STEP(s, index_of(s, contact), "fleetctl", "remove-machine", "--",
                         s->plan.removals.items[i]);
         if (ok)
-            print_line("Removed the machine %.8s: correct any DNS record that has its address",
-                       s->plan.removals.items[i]);
+            print_line("Removed the machine %s: correct any DNS record that has its address",
+                       ctl_api_text(members_find(contact->members, s->plan.removals.items[i]), "hostname"));
     }
     for (size_t i = 0; i < s->count && ok; i++)
         if (s->plan.hosts[i].part == PART_JOINER)

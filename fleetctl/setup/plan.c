@@ -63,7 +63,7 @@ static bool is_surveyed(const struct planner *p, const json_t *machine)
 
 static bool is_removed(const struct planner *p, const json_t *machine)
 {
-    return strlist_has(&p->plan->removals, ctl_api_text(machine, "machineID"));
+    return !member_is_machine(machine) || strlist_has(&p->plan->removals, ctl_api_text(machine, "machineID"));
 }
 
 static void name_data(struct planner *p, const json_t *machine)

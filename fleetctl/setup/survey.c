@@ -155,6 +155,21 @@ const json_t *members_find(const json_t *members, const char *machine_id)
     return ctl_api_find(json_object_get(members, "members"), "machineID", machine_id);
 }
 
+bool member_is_machine(const json_t *member)
+{
+    return ctl_api_text(member, "machineID")[0] != '\0';
+}
+
+json_t *members_machines(const json_t *members)
+{
+    json_t *machines = json_object();
+
+    JSON_FOREACH (member, json_object_get(members, "members"))
+        if (member_is_machine(member))
+            json_object_set(machines, ctl_api_text(member, "machineID"), (json_t *)member);
+    return machines;
+}
+
 char *member_host(const json_t *member)
 {
     const char *address = ctl_api_text(member, "address");

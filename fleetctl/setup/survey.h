@@ -61,6 +61,12 @@ const struct survey *survey_missing_witness(const struct survey *hosts, size_t c
 /* NULL: the machine is no member. */
 const json_t *members_find(const json_t *members, const char *machine_id);
 
+/* The members also include Raft's servers without a machine, such as one that was just removed. */
+bool member_is_machine(const json_t *member);
+
+/* Returns the members that are machines as an object, by their ids. The caller owns it. */
+json_t *members_machines(const json_t *members);
+
 /* The IP address or name without its port. The caller owns it. */
 char *member_host(const json_t *member);
 

@@ -94,8 +94,7 @@ static bool check_versions(struct setup *s, const struct survey *contact, const 
 
 static bool check_membership(struct setup *s, const struct survey *contact)
 {
-    _cleanup_(json_decrefp) json_t *others =
-        ctl_api_index(json_object_get(contact->members, "members"), "machineID");
+    _cleanup_(json_decrefp) json_t *others = members_machines(contact->members);
     const char *id;
     json_t *member;
 
@@ -135,7 +134,8 @@ static bool connect_to(struct ctl *ctl, const char *destination)
 
 static void summarize(const struct setup *s, const struct survey *contact)
 {
-    const size_t machines = json_array_size(json_object_get(contact->members, "members"));
+    _cleanup_(json_decrefp) json_t *by_id = members_machines(contact->members);
+    const size_t machines = json_object_size(by_id);
     const size_t spare = (members_count_votes(contact->members).working - 1) / 2;
 
     if (spare > 0)

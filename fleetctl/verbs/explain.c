@@ -23,7 +23,7 @@ static bool is_wanted(const json_t *answer, const json_t *machine)
 static char *place_text(struct ctl *ctl, const json_t *answer)
 {
     const char *target = ctl_api_text(answer, "target");
-    _cleanup_(freep) char *legend = listing_legend(ctl, target);
+    _cleanup_(freep) char *legend = ctl_machine_name(ctl, target, NULL);
 
     if (target[0] != '\0')
         return xasprintf("on %s", legend);

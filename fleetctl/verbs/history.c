@@ -29,7 +29,7 @@ static char *cell_resolved_by(struct ctl *ctl, const json_t *entity)
     _cleanup_(strlist_done) struct strlist names = {0};
 
     JSON_FOREACH (machine_id, json_object_get(entity, "imageResolvedBy"))
-        strlist_add(&names, listing_hostname(ctl, json_string_value(machine_id) ?: ""));
+        strlist_add(&names, ctl_known_hostname(ctl, json_string_value(machine_id) ?: ""));
     return strlist_join(&names, ",");
 }
 
@@ -183,7 +183,7 @@ static int show_history(struct ctl *ctl, const char *name, bool several, bool fi
     if (ctl->options.output != OUTPUT_TEXT) {
         JSON_FOREACH (event, json_object_get(history, "events"))
             json_object_set_new(event, "hostname",
-                                json_string(listing_hostname(ctl, ctl_api_text(event, "machineID"))));
+                                json_string(ctl_known_hostname(ctl, ctl_api_text(event, "machineID"))));
         listing_print_json(ctl, history);
         return CTL_EXIT_DONE;
     }

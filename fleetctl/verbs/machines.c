@@ -190,7 +190,7 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
     if (code != CTL_EXIT_DONE)
         return code;
     JSON_FOREACH (id, ids) {
-        _cleanup_(freep) char *legend = listing_legend(ctl, json_string_value(id));
+        _cleanup_(freep) char *legend = ctl_machine_name(ctl, json_string_value(id), NULL);
         _cleanup_(freep) char *path =
             xasprintf("machines/%s%s", json_string_value(id), ctl->options.force ? "?force=yes" : "");
         struct err err = {0};

@@ -23,7 +23,7 @@
 
 static void print_move(struct ctl *ctl, const char *name, const json_t *reply)
 {
-    _cleanup_(freep) char *legend = listing_legend(ctl, ctl_api_text(reply, "machineID"));
+    _cleanup_(freep) char *legend = ctl_machine_name(ctl, ctl_api_text(reply, "machineID"), NULL);
     const json_t *stranded = json_object_get(reply, "stranded");
 
     if (legend[0] != '\0')

@@ -218,7 +218,10 @@ static int report_end(struct ctl *ctl, const json_t *move, const char *from, con
     if (is_kind(move, "revert") && ctl_api_text(move, "remark")[0] != '\0')
         print_warning("%s", ctl_api_text(move, "remark"));
     if (is_kind(move, "failover") || is_kind(move, "revert")) {
-        print_line("The old data stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
+        if (ctl_machine(ctl, ctl_api_text(move, "from")) != NULL)
+            print_line("The old data stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
+        else
+            print_line("The old data stays on %s, which was removed from the cluster", from);
         return watch_trial(ctl, trial, from);
     }
     if (!is_aside)
@@ -230,7 +233,7 @@ static int report_end(struct ctl *ctl, const json_t *move, const char *from, con
             "%s has moved, but its start has not succeeded. Repair it on %s, or go back with all data%s: "
             "fleetctl move %s %s",
             unit, to, ctl->options.with_state ? ", after \"fleetctl undrain\"" : "", unit,
-            ctl_hostname(ctl, ctl_api_text(move, "from")));
+            ctl_machine_argument(ctl, ctl_api_text(move, "from")));
         return CTL_EXIT_NOT_ACTIVE;
     }
     if (code == CTL_EXIT_DONE && is_aside && is_kind(move, "to-mirror"))
@@ -267,8 +270,8 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
     json_object_update(moved, json_object_get(move, "units"));
     if (only_check && !ctl->options.dry_run)
         return CTL_EXIT_DONE;
-    from = listing_legend(ctl, ctl_api_text(move, "from"));
-    to = listing_legend(ctl, ctl_api_text(move, "to"));
+    from = ctl_machine_name(ctl, ctl_api_text(move, "from"), NULL);
+    to = ctl_machine_name(ctl, ctl_api_text(move, "to"), NULL);
     data = move_directories_text(move);
     JSON_FOREACH (warning, json_object_get(move, "warnings"))
         print_warning("%s", json_string_value(warning) ?: "");
@@ -367,7 +370,7 @@ int move_state_clean_copy(struct ctl *ctl, const char *unit, const json_t *move,
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:I, s:b}", "unit", unit, "id",
                                                      ctl_api_number(move, "id"), "force", force),
                                    *reply = NULL;
-    _cleanup_(freep) char *from = listing_legend(ctl, move_state_keeper(move)),
+    _cleanup_(freep) char *from = ctl_machine_name(ctl, move_state_keeper(move), NULL),
                           *data = move_directories_text(move);
     struct err err = {0};
     const int r = ctl_api_call(ctl->api, "POST", "clean-moved", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
@@ -439,7 +442,7 @@ int move_state_delete(struct ctl *ctl, const char *unit, json_t *further)
 
     if (r < 0)
         return move_fail(ctl, &err, r, "cleaning", unit);
-    legend = listing_legend(ctl, ctl_api_text(reply, "machineID"));
+    legend = ctl_machine_name(ctl, ctl_api_text(reply, "machineID"), NULL);
     paths = move_directories_text(reply);
     if (paths[0] != '\0')
         print_line("Unit %s cleaned on %s: deleted %s", unit, legend, paths);

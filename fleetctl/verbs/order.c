@@ -21,21 +21,19 @@
 #define ANSWER_MS 10000u /* For the hosts' answers, besides the wait. */
 
 /* Prints what has failed, and on which machine. */
-static int check_answer(struct ctl *ctl, const char *name, const json_t *answer, const char *order)
+static int check_answer(const char *name, const json_t *answer, const char *order)
 {
     const json_t *machines = json_object_get(answer, "machines");
     int code = unit_questions_check_answer(name, answer);
 
     JSON_FOREACH (machine, machines) {
         const char *error = ctl_api_text(machine, "error");
-        _cleanup_(freep) char *legend =
-            ctl_id_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));
 
         if (error[0] == '\0')
             continue;
-        print_error(
-            "Unit %s: %s failed on %s (%s): %s", name, order, ctl_api_text(machine, "hostname"), legend,
-            old_texts_is_unknown_query(error) ? "its fleetd is too old for this command; upgrade it" : error);
+        print_error("Unit %s: %s failed on %s: %s", name, order, ctl_api_text(machine, "hostname"),
+                    old_texts_is_unknown_query(error) ? "its fleetd is too old for this command; upgrade it"
+                                                      : error);
         code = CTL_EXIT_FAILED;
     }
     return code;
@@ -103,7 +101,7 @@ static int give_order(struct ctl *ctl, const struct strlist *args, json_t *body)
 
         if (r < 0)
             return ctl_fail(&err, r, "Error running %s on units", order);
-        code = check_answer(ctl, names.items[i], json_object_get(answers, names.items[i]), order);
+        code = check_answer(names.items[i], json_object_get(answers, names.items[i]), order);
         worst = code > worst ? code : worst;
     }
     return compares_urls ? url_comparison_after_restart(ctl, &names, worst) : worst;

@@ -32,12 +32,9 @@ static char *awaited(struct ctl *ctl, const json_t *authority)
     size_t i;
 
     json_array_foreach (json_object_get(authority, "waiting"), i, machine) {
-        const char *id = ctl_api_text(machine, "machineID");
-        _cleanup_(freep) char *legend =
-            ctl_id_legend(ctl, id, ctl_api_text(ctl_machine(ctl, id), "primaryIP"));
+        _cleanup_(freep) char *name = ctl_machine_name(ctl, ctl_api_text(machine, "machineID"), NULL);
 
-        strbuf_addf(&text, "%s%s (%s, %s)", i > 0 ? ", " : "", legend, ctl_api_text(machine, "hostname"),
-                    ctl_api_text(machine, "state"));
+        strbuf_addf(&text, "%s%s (%s)", i > 0 ? ", " : "", name, ctl_api_text(machine, "state"));
     }
     return strbuf_take(&text);
 }

@@ -355,7 +355,7 @@ static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *
 {
     _cleanup_(freep) char *name = plain(answer, "name"), *result = plain(run, "result"),
                           *why = job_run_reason(run), *duration = job_run_duration(run),
-                          *machine = listing_legend(ctl, ctl_api_text(run, "machineID"));
+                          *machine = ctl_machine_name(ctl, ctl_api_text(run, "machineID"), NULL);
 
     utf8_make_plain(why);
     printf("%s %s\n", streq(result, "succeeded") ? "○" : "×", name);

@@ -110,7 +110,7 @@ static char *unit_legend(const struct outcome_goal *aim, const json_t *unit)
     const char *machine_id = ctl_api_text(unit, "machineID");
 
     if (machine_id[0] != '\0')
-        return ctl_legend(aim->ctl, machine_id, ctl_api_text(unit, "machineIP"));
+        return ctl_machine_name(aim->ctl, machine_id, ctl_api_text(unit, "machineIP"));
     if (ctl_api_number(unit, "wanted") > 0)
         return xasprintf("%" JSON_INTEGER_FORMAT "/%" JSON_INTEGER_FORMAT " machines",
                          ctl_api_number(unit, "done"), ctl_api_number(unit, "wanted"));

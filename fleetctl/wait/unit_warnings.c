@@ -25,7 +25,7 @@ static void print_states(struct ctl *ctl, const char *name, const char *place, c
         if (json_object_get(state, "warning") != NULL && ++count <= COPIES_MAX)
             print_warning(
                 "%s%sunit %s on %s: %s", place ?: "", place != NULL ? ": " : "", ctl_api_text(state, "name"),
-                listing_hostname(ctl, ctl_api_text(state, "machineID")), ctl_api_text(state, "warning"));
+                ctl_known_hostname(ctl, ctl_api_text(state, "machineID")), ctl_api_text(state, "warning"));
     if (count > COPIES_MAX)
         print_warning("%zu more copies of %s have warnings (fleetctl status %s)", count - COPIES_MAX, name,
                       name);

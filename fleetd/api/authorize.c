@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/clients.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/peers.h"
 #include "raftstore/registry/security.h"
 
@@ -51,13 +52,6 @@ enum pki_role api_host_role(const struct registry *registry, const struct store_
             peers_machine_of_server(registry, servers[i].id) == machine)
             return PKI_ROLE_ADMIN;
     return (enum pki_role)registry_setting_number(registry, SETTING_HOST_ROLE);
-}
-
-static const char *host_name(const struct registry *registry, const char *machine_id)
-{
-    const struct registry_machine *machine = registry_machine(registry, machine_id);
-
-    return machine != NULL && machine->registered ? machine->hostname : machine_id;
 }
 
 /* Whether the machine was removed from the cluster. Its session may still be open, because it is stopping
@@ -165,7 +159,7 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
                            "this machine was removed from the cluster, so its requests are refused");
         if (needed == PKI_ROLE_NONE)
             return admit_unit(request, err);
-        facts.via = host_name(registry, request->via);
+        facts.via = registry_machine_name(registry, request->via);
         facts.via_role = role_of_via(api, registry, request->via);
     }
     facts.certificate =

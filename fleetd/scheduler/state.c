@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/name_index.h"
 #include "fleetd/scheduler/problems/subjects.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/security.h"
 
@@ -359,12 +360,7 @@ const struct scheduler_report *scheduler_report(const struct scheduler *schedule
 
 const char *scheduler_hostname(const struct scheduler *scheduler, const char *machine_id)
 {
-    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
-    const struct registry_removed *removed = registry_removed(scheduler->registry, machine_id);
-
-    if (machine != NULL && machine->hostname[0] != '\0')
-        return machine->hostname;
-    return removed != NULL && removed->hostname[0] != '\0' ? removed->hostname : machine_id;
+    return registry_machine_name(scheduler->registry, machine_id);
 }
 
 bool scheduler_awaits_removed(const struct scheduler *scheduler, const char *machine_id)

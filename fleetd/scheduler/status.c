@@ -34,6 +34,7 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "units/credentials/missing.h"
 
@@ -65,7 +66,7 @@ static char *unchanged_copy_text(const struct scheduler *scheduler, const struct
     return xasprintf(
         "%s was lost before OnDisconnect=stop took effect there, and may still run an older copy; the unit "
         "waits until that machine is back (if it is off: fleetctl confirm-lost %s)",
-        name, name);
+        name, registry_machine_argument(scheduler->registry, host->id));
 }
 
 static char *holder_text(const struct scheduler *scheduler, const struct host *holder,
@@ -442,7 +443,7 @@ static void status_settled(struct scheduler_status *status, const struct schedul
                     xasprintf("%s; but %s was lost before OnDisconnect=stop took effect there, and may still "
                               "run an older copy (if it is off: fleetctl confirm-lost %s)",
                               unit->reason, scheduler_hostname(scheduler, lost->id),
-                              scheduler_hostname(scheduler, lost->id)));
+                              registry_machine_argument(scheduler->registry, lost->id)));
     else if (ahead != NULL && ahead->state == REQUEST_RUNNING)
         set_outcome(status, outcome, prepare_request_progress(scheduler, unit->target, ahead));
     else

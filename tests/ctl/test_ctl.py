@@ -963,7 +963,7 @@ def test_machines_are_named_by_id_prefix_and_host_name(b: Bench) -> None:
     for path, verb, availability in (("/availability", "cordon", "cordoned"), ("/availability", "uncordon", "active"),
                                      ("/availability", "undrain", "active")):
         b.fake.on("POST", path, json={})
-        b.expect([verb, "node1", "bbbb", ids[1]], 0, [f"Machine {LEGEND} ", "Machine bbbbbbbb... "], "")
+        b.expect([verb, "node1", "bbbb", ids[1]], 0, ["Machine node1 ", "Machine node2 "], "")
         assert b.fake.requests("POST", path)[-1][3] == {"machines": ids, "availability": availability}
     b.fake.on("POST", "/confirm-lost", status=204)
     b.expect(["confirm-lost", "--full", "node2"], 0, f"Machine {ids[1]} is marked as lost: its units are rescheduled\n", "")
@@ -1061,19 +1061,19 @@ def test_drain_waits_until_all_have_left(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
     b.fake.add("b.service", SERVICE, "launched")
     b.fake.on("POST", "/availability", json={"units": ["a.service", "b.service"]})
-    b.expect(["drain", "node2"], 0, f"Unit a.service active on {LEGEND}\nUnit b.service active on {LEGEND}\n"
-             "Machine bbbbbbbb... drained\n", "")
+    b.expect(["drain", "node2"], 0, "Unit a.service active on node1\nUnit b.service active on node1\n"
+             "Machine node2 drained\n", "")
     b.fake.fates["b.service"] = {"machineID": b.fake.machines[1]["id"], "machineIP": "", "reason": "it fits nowhere else"}
-    b.expect(["drain", "node2"], 1, f"Unit a.service active on {LEGEND}\n",
-             "Unit b.service stays on bbbbbbbb...: it fits nowhere else\n")
+    b.expect(["drain", "node2"], 1, "Unit a.service active on node1\n",
+             "Unit b.service stays on node2: it fits nowhere else\n")
     b.fake.fates["b.service"] |= {"state": "failed", "reason": "it has failed (see: fleetctl journal b)"}
-    b.expect(["drain", "node2"], 1, f"Unit a.service active on {LEGEND}\n",
-             "Unit b.service stays on bbbbbbbb...: it fits on no other machine (fleetctl explain b.service); "
+    b.expect(["drain", "node2"], 1, "Unit a.service active on node1\n",
+             "Unit b.service stays on node2: it fits on no other machine (fleetctl explain b.service); "
              "it has failed (see: fleetctl journal b)\n")
     b.fake.fates["b.service"] = {"settled": False, "reason": "node2 still stops it"}
-    b.expect(["drain", "--deadline=200ms", "node2"], 1, f"Unit a.service active on {LEGEND}\n",
+    b.expect(["drain", "--deadline=200ms", "node2"], 1, "Unit a.service active on node1\n",
              ["timed out waiting for unit b.service to report state elsewhere"])
-    b.expect(["drain", "--no-block", "node2"], 0, "Machine bbbbbbbb... is being drained\n", "")
+    b.expect(["drain", "--no-block", "node2"], 0, "Machine node2 is being drained\n", "")
 
 
 def test_drain_lets_jobs_end(b: Bench) -> None:
@@ -1082,7 +1082,7 @@ def test_drain_lets_jobs_end(b: Bench) -> None:
     b.fake.on("POST", "/availability", json={"units": ["job.service"], "runningJobs": ["job.service"]})
     b.fake.fates["job.service"] = {"machineID": b.fake.machines[1]["id"], "machineIP": "", "state": "failed",
                                    "result": "failed", "exitStatus": 3, "reason": "exit status 3"}
-    b.expect(["drain", "--deadline=0", "node2"], 0, "Unit job.service failed on bbbbbbbb...\nMachine bbbbbbbb... drained\n", "")
+    b.expect(["drain", "--deadline=0", "node2"], 0, "Unit job.service failed on node2\nMachine node2 drained\n", "")
     assert b.fake.requests("POST", "/availability")[0][3]["deadlineMs"] == 1
 
 
@@ -1098,19 +1098,19 @@ def test_votes_are_wished_and_waited_for(b: Bench) -> None:
     b.fake.on("GET", "/members", times=2, json=members(0, "voter", "standby"))
     b.fake.on("GET", "/members", times=1, status=503, message="no leader: x")
     b.fake.on("GET", "/members", json=members(0, "voter", "voter"))
-    b.expect(["promote", "node2", "bbbb"], 0, "Machine bbbbbbbb... is a voter\n", "")
+    b.expect(["promote", "node2", "bbbb"], 0, "Machine node2 is a voter\n", "")
     assert b.fake.requests("POST", "/members")[-1][3] == {"machines": [ids[1]], "preference": "voter"}
     assert len(b.fake.requests("GET", "/members")) == 4
     b.fake.rules.pop()
     b.fake.on("GET", "/members", json=members(1, "host", "voter", doing="x keeps its vote for now"))
-    b.expect(["demote", "node1"], 0, f"Machine {LEGEND} is a non-voter\n", "")
+    b.expect(["demote", "node1"], 0, "Machine node1 is a non-voter\n", "")
     assert b.fake.requests("POST", "/members")[-1][3] == {"machines": [ids[0]], "preference": "never"}
     b.expect(["demote", "--deadline=300ms", "node2"], 1, "",
              "timed out waiting for the change: x keeps its vote for now (it continues; see fleetctl list-members)\n")
     asked = len(b.fake.requests("GET", "/members"))
-    b.expect(["promote", "--no-block", "node1"], 0, f"Machine {LEGEND} will become a voter\n", "")
+    b.expect(["promote", "--no-block", "node1"], 0, "Machine node1 will become a voter\n", "")
     b.expect(["demote", "--automatic", "node1"], 0,
-             f"Machine {LEGEND} gets its role automatically\n", "")
+             "Machine node1 gets its role automatically\n", "")
     assert b.fake.requests("POST", "/members")[-1][3] == {"machines": [ids[0]], "preference": "automatic"}
     assert len(b.fake.requests("GET", "/members")) == asked
 
@@ -1130,14 +1130,14 @@ def test_leadership_is_transferred(b: Bench) -> None:
     b.fake.on("GET", "/members", times=2, json=members(0, "voter", "voter"))
     b.fake.on("GET", "/members", times=1, json=members(None, "voter", "voter"))
     b.fake.on("GET", "/members", json=members(1, "voter", "voter"))
-    b.expect(["transfer-leadership", "node2"], 0, "Machine bbbbbbbb... is now the leader\n", "")
+    b.expect(["transfer-leadership", "node2"], 0, "Machine node2 is now the leader\n", "")
     assert b.fake.requests("POST", "/leadership")[-1][3] == {"from": ids[0], "to": ids[1]}
-    b.expect(["transfer-leadership", "node2"], 0, "Machine bbbbbbbb... is already the leader\n", "")
+    b.expect(["transfer-leadership", "node2"], 0, "Machine node2 is already the leader\n", "")
     assert len(b.fake.requests("POST", "/leadership")) == 1
     b.expect(["transfer-leadership", "--deadline=300ms"], 1, "",
              "timed out waiting for the change (it continues; see fleetctl list-members)\n")
     assert b.fake.requests("POST", "/leadership")[-1][3] == {"from": ids[1]}
-    b.expect(["transfer-leadership", "node1", "--no-block"], 0, "Machine bbbbbbbb... is transferring the leadership\n", "")
+    b.expect(["transfer-leadership", "node1", "--no-block"], 0, "Machine node2 is transferring the leadership\n", "")
     b.expect(["transfer-leadership", "node7"], 4, "", 'there is no machine "node7" (fleetctl list-machines)\n')
     b.expect(["transfer-leadership", "node1", "node2"], 2, "", None)
     b.fake.rules = [rule for rule in b.fake.rules if rule["path"] != "/leadership"]

@@ -259,7 +259,7 @@ def test_an_order_that_fails(b: Bench) -> None:
     b.expect(["reload", "a"], 1, "", "Unit a.service is not on any machine\n")
     b.fake.on("POST", "/orders", times=1, call=answer_units(
         [ONE, {**TWO, "error": "its fleetd is too old for this question"}]))
-    b.expect(["reload", "a"], 1, "", "Unit a.service: reload failed on node2 (bbbbbbbb...): its fleetd is too old for this command; upgrade it\n")
+    b.expect(["reload", "a"], 1, "", "Unit a.service: reload failed on node2: its fleetd is too old for this command; upgrade it\n")
 
 
 def test_an_order_is_not_sent_twice(b: Bench) -> None:

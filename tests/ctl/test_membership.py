@@ -145,10 +145,10 @@ def test_remove_machine(b: Bench) -> None:
     b.fake.on("DELETE", f"/machines/{MACHINE}", status=204)
     other = "bbbbbbbb0000000000000000000000bb"
     b.fake.on("DELETE", f"/machines/{other}", status=409, message="machine node2 has 1 unit: drain it first")
-    b.expect(["remove-machine", "node1"], 0, "Machine aaaaaaaa.../10.0.0.1 removed\n", "")
+    b.expect(["remove-machine", "node1"], 0, "Machine node1 removed\n", "")
     # One that stays is no reason for the others to stay.
-    b.expect(["remove-machine", "node2", "aaaa"], 1, "Machine aaaaaaaa.../10.0.0.1 removed\n",
-             "Error removing machine bbbbbbbb...: machine node2 has 1 unit: drain it first\n")
+    b.expect(["remove-machine", "node2", "aaaa"], 1, "Machine node1 removed\n",
+             "Error removing machine node2: machine node2 has 1 unit: drain it first\n")
     b.expect(["remove-machine", "--force", MACHINE], 0, [" removed\n"], "")
     assert [entry[1:3] for entry in b.fake.log if entry[0] == "DELETE"] == [
         (f"/machines/{MACHINE}", {}), (f"/machines/{other}", {}), (f"/machines/{MACHINE}", {}),
@@ -181,7 +181,7 @@ def test_rotation_says_for_whom_it_waits(b: Bench) -> None:
     b.fake.on("POST", "/authority", json=SPREADING)
     b.fake.on("GET", "/authority", json=SPREADING)
     b.expect(["rotate-authority", "--deadline=4s"], 1, "",
-             "Waiting until all machines trust the new CA: aaaaaaaa.../10.0.0.1 (node1, lost)\n"
+             "Waiting until all machines trust the new CA: node1 (lost)\n"
              "The rotation continues: \"fleetctl rotate-authority --status\" shows its progress\n")
     b.expect(["rotate-authority", "--no-block"], 0, ["Rotation: waiting until all machines trust the new CA, since "], "")
 
@@ -190,7 +190,7 @@ def test_rotation_status(b: Bench) -> None:
     b.fake.on("GET", "/authority", json=SPREADING, times=1)
     b.expect(["rotate-authority", "--status"], 0, "Authority: 1212121212121212, valid until 2023-11-14 22:13:20\n"
              "Rotation: waiting until all machines trust the new CA, since 2023-11-14 22:13:20\n"
-             "Waiting for: aaaaaaaa.../10.0.0.1 (node1, lost)\n", "")
+             "Waiting for: node1 (lost)\n", "")
     b.fake.on("GET", "/authority", json=AUTHORITY)
     b.expect(["rotate-authority", "--status", "--full"], 0, [f"Authority: {'12' * 32}, valid until ", "Rotation: none in progress\n"], "")
     assert json.loads(b.run("rotate-authority", "--status", "-o", "json")[1]) == AUTHORITY

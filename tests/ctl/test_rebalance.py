@@ -76,7 +76,7 @@ def test_a_move_that_fails_ends_it(b: Bench) -> None:
     b.fake.fates["b.service"] = {"state": "failed", "reason": "node2 runs it on, for on node1 it failed: exit-code"}
     b.expect(["rebalance"], 1, "a.service moves from node2 to node1: it has less to do\n"
              "b.service moves from node2 to node1: it has less to do\n1 unit moved\n",
-             ["Unit b.service failed on aaaaaaaa.../10.0.0.1: node2 runs it on, for on node1 it failed: exit-code",
+             ["Unit b.service failed on node1: node2 runs it on, for on node1 it failed: exit-code",
               "No more units will be moved.\n"])
     assert len(b.fake.requests("POST", "/rebalance")) == 2
 
@@ -131,7 +131,7 @@ def test_undrain_mentions_it(b: Bench) -> None:
     plans(b, move("a.service"), move("b.service"), more=True, times=1)
     plans(b)
     for says in ("fleetctl rebalance would move 1 unit\n", "fleetctl rebalance would move at least 2 units\n", ""):
-        b.expect(["undrain", "node2"], 0, "Machine bbbbbbbb... accepts new units\n", says)
+        b.expect(["undrain", "node2"], 0, "Machine node2 accepts new units\n", says)
 
 
 def test_join_mentions_it(b: Bench) -> None:

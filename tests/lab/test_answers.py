@@ -52,7 +52,7 @@ STORED = {
 
 def unreachable(why: str) -> dict[str, Answer]:
     """The commands that only the unit's machine can answer."""
-    return {command: Answer(1, "", f"Unit {{unit}}: {command} failed on {{name}} ({{legend}}): it does not respond: {why}")
+    return {command: Answer(1, "", f"Unit {{unit}}: {command} failed on {{name}}: it does not respond: {why}")
             for command in ("reload", "try-restart", "kill", "reset-failed")} | {
                 "status": Answer(1, None, f"it does not respond: {why}"),
                 "show": Answer(1, "", f"Unit {{unit}} on {{name}}: it does not respond: {why}"),
@@ -103,7 +103,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(5, "unknown\n", "{host} is missing, together with others: " + MAY_RUN),
         "start": LATE,
         "load": LATE_LOAD,
-        "explain": Answer(0, None, "{unit} is on {legend}: {name} is missing, together with others: "),
+        "explain": Answer(0, None, "{unit} is on {name}: {name} is missing, together with others: "),
         **silent("missing", "{name} does not respond"),
     },
     # fleetd hangs, or was stopped on purpose; its units run on, and are as it said last. It is waited for.
@@ -116,7 +116,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(1, "active\n"),
         "start": LATE,
         "load": LATE_LOAD,
-        "explain": Answer(0, None, "{unit} is on {legend}: fleetd does not respond on {name}, but the machine is up: "),
+        "explain": Answer(0, None, "{unit} is on {name}: fleetd does not respond on {name}, but the machine is up: "),
         **LEFT_OUT,
         **silent("hung", "fleetd does not respond on {name}"),
     },
@@ -129,7 +129,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "is-failed": Answer(1, "active\n"),
         "start": LATE,
         "load": LATE_LOAD,
-        "explain": Answer(0, None, "{unit} is on {legend}: fleetd was stopped on {name}: its units keep running, "),
+        "explain": Answer(0, None, "{unit} is on {name}: fleetd was stopped on {name}: its units keep running, "),
         **LEFT_OUT,
         **silent("stopped", "fleetd does not respond on {name}"),
     },
@@ -151,7 +151,7 @@ ANSWERS: dict[str, dict[str, Answer]] = {
         "status": Answer(0, None, " Active: active (running) since "),
         "journal": Answer(0, None, "Started {unit}"),
         "list-units": Answer(0, None, "\tactive\trunning\n"),
-        "explain": Answer(0, None, "{unit} is on {legend}: MachineID={name}\n"),
+        "explain": Answer(0, None, "{unit} is on {name}: MachineID={name}\n"),
         "apply": Answer(0, "Unit {unit} is rolled out (revision 2)\n"),
         "rollback": Answer(0, "Rolled back {unit} to revision 1 (now 3)\n"),
         "apply_unchanged": Answer(0, "Unit {unit} is unchanged\n"),

@@ -10,6 +10,7 @@ from typing import Any
 from fleet import TOP, Cluster, helpers_directory
 from lab import Host, wait_until
 from pages import Reader
+from test_joining import BY_HAND, join, token_of
 from test_moves import DB, LISTING, ODD_CHANGES, ODD_FILES, ctl, leftovers, sh, write
 from test_versions import lead_from
 from testing import lab_test
@@ -178,11 +179,42 @@ def test_a_person_decides_what_the_leader_cannot(cluster: Cluster) -> None:
     assert wait_start(mirror, earlier)[0] > 0
 
 
+@lab_test(tier="long", hosts=4, deadline_s=500)
+def test_a_removed_home_keeps_its_name(cluster: Cluster) -> None:
+    *members, spare = cluster.hosts
+    cluster.configure(spare, BY_HAND)
+    ctl(cluster, "remove-machine", spare.name, says=f"Machine {spare.name} removed")
+    home, mirror = start_ledger(cluster)
+    job = write(cluster, "job.service", "[Service]", "Type=oneshot", "ExecStart=/bin/true", "[X-Fleet]", "RunOnce=yes",
+                f"MachineID={home.name}")
+    assert f"{home.machine_id[:8]}.../{home.ip}" in ctl(cluster, "start", job)
+    ctl(cluster, "--hostnames", "start", "job", says=f"finished on {home.name}\n")
+    home.power_cut()
+    cluster.hosts.sort(key=lambda host: (host is home, host is spare))
+    wait_until(lambda: "--mirror" in ask(cluster, "explain", DB), 90, "the advice")
+    ctl(cluster, "confirm-lost", home.name)
+    ctl(cluster, "remove-machine", home.name)
+    said = ctl(cluster, "move", "--mirror", DB, says=f"from {home.name} to the copy of /var/lib/db on {mirror.name}")
+    assert f"stays on {home.name}, which was removed" in said and "fleetctl clean" not in said, said
+    said += ctl(cluster, "journal", DB, says=f"was on {home.name} until")
+    said += ctl(cluster, "journal", "--run=1", "job", status=1, says=f"was on {home.name}, which has left")
+    said += ctl(cluster, "events", f"--machine={home.name}", says="machine.removed")
+    said += ask(cluster, "status") + ask(cluster, "explain", DB)
+    assert home.machine_id[:8] not in said, said
+    assert ctl(cluster, "list-runs", "--no-legend", "--fields=hostname", "job").split() == [home.name] * 2
+
+    spare.run(["hostname", home.name])
+    spare.systemctl("restart", "fleetd")
+    join(cluster, spare, token_of(cluster, member=mirror), mirror.ip)
+    assert f"Machine: {home.name} ({home.machine_id[:8]})\n" in ask(cluster, "--hostnames", "status", "job")
+    assert "machine.removed" not in ctl(cluster, "events", f"--machine={home.name}", says="machine.joined")
+
+
 @lab_test(tier="long", hosts=3, deadline_s=600)
 def test_planned_moves_use_the_mirror_and_lose_nothing(cluster: Cluster) -> None:
     home, mirror = start_ledger(cluster, *AUTOMATIC)
     [third] = others(cluster, home, mirror)
-    ctl(cluster, "move", DB, says=f"/{home.ip} now")
+    ctl(cluster, "move", DB, says=f"is on {home.name} now")
     assert wait_rounds(cluster) is home and not (home.root / "var/lib/db").exists()
     ctl(cluster, *CLEAN, says="No move has left")
     ctl(cluster, "move", DB, third.name)

@@ -236,9 +236,9 @@ def test_leadership_is_transferred_under_load(cluster: Cluster) -> None:
         took.append(patience.now() - begin)
         leader = cluster.wait_leader(other_than=before)
         assert turn >= 4 or leader is to
-        assert said.stdout == f"Machine {leader.machine_id[:8]}.../{leader.ip} is now the leader\n", said
+        assert said.stdout == f"Machine {leader.name} is now the leader\n", said
     said = cluster.ctl(leader, "transfer-leadership", leader.name)
-    assert said.stdout == f"Machine {leader.machine_id[:8]}.../{leader.ip} is already the leader\n", said
+    assert said.stdout == f"Machine {leader.name} is already the leader\n", said
     acknowledged, refused = writers.end()
     assert lives(cluster.hosts, "job@*") == running
     print(f"       6 transfers of {max(took):.1f} s at most; meanwhile {acknowledged} writes acknowledged, none lost, "
@@ -313,13 +313,13 @@ def test_people_choose_who_votes(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     outside = [host for host in cluster.hosts if host.name not in voters(cluster, one)]
     said = cluster.ctl(one, "promote", *(host.name for host in outside))
-    assert said.stdout == "".join(f"Machine {host.machine_id[:8]}.../{host.ip} is a voter\n" for host in outside), said
+    assert said.stdout == "".join(f"Machine {host.name} is a voter\n" for host in outside), said
     wait_voters(cluster, one, lambda now: len(now) == 3 and all(host.name in now for host in outside),
                 "those two and another one to vote")
     # The leader is demoted: leadership goes first.
     leader = cluster.wait_leader()
     said = cluster.ctl(one, "demote", leader.name)
-    assert said.stdout == f"Machine {leader.machine_id[:8]}.../{leader.ip} is a non-voter\n", said
+    assert said.stdout == f"Machine {leader.name} is a non-voter\n", said
     listed = members(cluster, one)
     assert (listed[leader.name]["role"], listed[leader.name]["preference"]) == ("host", "never")
     assert not listed[leader.name]["leader"] and len(voters(cluster, one)) == 3

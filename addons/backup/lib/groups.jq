@@ -73,7 +73,7 @@ def lack_of_snapshots($in):
 # The reasons against a restore that can arise during its download, too.
 def dangers($in):
     if .state | IN("ready", "lost") | not then
-        "\(names) may still run on \(.hostname), which is \(.state). If that host is off: fleetctl confirm-lost \(.home)"
+        "\(names) may still run on \(.hostname), which is \(.state). If that host is off: fleetctl confirm-lost \(.hostname)"
     elif .target != .home and .rivals != [] then
         "\(names) and \(.rivals[0]) would have data with the same name on \(.targetName). Choose another machine."
     elif $in.options.replace then empty

@@ -56,7 +56,7 @@ def skipped_units:
     | if .state == "lost" then
           "\(.name) is left out, because other instances have its data. For the next step: fleetctl status \(.name)"
       elif .state != "ready" then
-          "\(.name) is left out, because \(.hostname) is \(.state), not lost. If that host is off: fleetctl confirm-lost \(.machineID)"
+          "\(.name) is left out, because \(.hostname) is \(.state), not lost. If that host is off: fleetctl confirm-lost \(.hostname)"
       else empty end;
 
 # The data that the named units use, but that is not theirs.

@@ -21,6 +21,7 @@
 #include "fleetd/scheduler/images/query.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/images/digests.h"
+#include "raftstore/registry/machine_names.h"
 #include "units/name.h"
 #include "units/quadlet/check.h"
 #include "units/quadlet/pull_arguments.h"
@@ -210,10 +211,7 @@ static struct inquiry_subject subject_of(const struct pull *pull)
 
 static const char *name_of(const struct pull *pull, const struct inquiry_answer *answer)
 {
-    const struct registry_machine *machine =
-        registry_machine(api_registry(pull->request), answer->machine_id);
-
-    return machine != NULL && machine->registered ? machine->hostname : answer->machine_id;
+    return registry_machine_name(api_registry(pull->request), answer->machine_id);
 }
 
 /* The first answer in this state after 'after', which may be NULL; or NULL. */

@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/homes/left_behind.h"
 #include "fleetd/scheduler/homes/replication.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/machine_names.h"
 
 /* How long a drain lets running jobs go on. */
 #define JOBS_DEFAULT_MS 3600000u
@@ -61,9 +62,8 @@ static int set_lost(const struct api_request *request, const json_t *body, Fleet
                     struct err *err)
 {
     if (scheduler_machine_state(api_scheduler(request), change->machine_id) == MACHINE_READY)
-        return err_set(err, -EEXIST, "machine %s (%s) is reachable, so it cannot be marked as lost",
-                       change->machine_id,
-                       registry_machine(api_registry(request), change->machine_id)->hostname);
+        return err_set(err, -EEXIST, "machine %s is reachable, so it cannot be marked as lost",
+                       registry_machine_name(api_registry(request), change->machine_id));
     change->verdict = FLEET__VERDICT__VERDICT_LOST;
     change->confirmed = true;
     return 0;

@@ -14,6 +14,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 int api_find_machine(const struct registry *registry, const char *id, const struct registry_machine **ret,
@@ -198,6 +199,34 @@ static int build_page(const struct api_request *request, json_t **ret, struct er
     return 0;
 }
 
+/* Old runs, moves and revisions still refer to these machines. */
+static int build_page_of_removed(const struct api_request *request, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) const struct registry_removed **removed = NULL;
+    struct api_page page;
+    size_t count;
+
+    if (api_request_page(request, &page, err) < 0)
+        return -EINVAL;
+    removed = registry_removed_machines(api_registry(request), &count);
+    for (size_t i = 0; i < count && !page.full; i++)
+        if (api_page_wants(&page, removed[i]->machine_id))
+            api_page_add(&page, json_pack("{s:s, s:o, s:b}", "id", removed[i]->machine_id, "hostname",
+                                          http_json_text(removed[i]->hostname), "removed", true));
+    *ret = api_page_end(&page, "machines");
+    return 0;
+}
+
+static void summarize_removed(const struct api_request *request, struct strbuf *text)
+{
+    size_t count;
+    _cleanup_(freep) const struct registry_removed **removed =
+        registry_removed_machines(api_registry(request), &count);
+
+    for (size_t i = 0; i < count; i++)
+        strbuf_addf(text, "%s\n", removed[i]->machine_id);
+}
+
 static void summarize_labels(const struct registry_label *labels, size_t count, struct strbuf *text)
 {
     for (size_t i = 0; i < count; i++)
@@ -227,9 +256,10 @@ static void summarize(const struct api_request *request, struct strbuf *text)
 
 int api_machines_get(struct api_request *request, struct err *err)
 {
-    static const struct waited_list list = {build_page, summarize};
+    static const struct waited_list members = {build_page, summarize},
+                                    removed = {build_page_of_removed, summarize_removed};
 
-    return api_answer_list(request, &list, err);
+    return api_answer_list(request, streq(api_query(request, "removed"), "only") ? &removed : &members, err);
 }
 
 /* ---- explaining ---- */

@@ -14,6 +14,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/machine_names.h"
 
 struct patch {
     json_t *body;
@@ -243,7 +244,7 @@ static int check_unclaimed(const struct registry *registry, const char *key, con
     for (size_t i = 0; i < count; i++)
         if (holds(machines[i], key, value))
             return err_set(err, -EEXIST, "machine %s has this value of %s: choose another one",
-                           machines[i]->id, key);
+                           registry_machine_name(registry, machines[i]->id), key);
     return 0;
 }
 

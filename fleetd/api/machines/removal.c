@@ -52,9 +52,9 @@ static int check_units(struct api_request *request, const struct registry_machin
     if (count == 0)
         return 0;
     return err_set(err, -EEXIST,
-                   "machine %s (%s) has %zu unit%s: drain it first (fleetctl drain), or use --force; if its "
+                   "machine %s has %zu unit%s: drain it first (fleetctl drain), or use --force; if its "
                    "fleetd is running, it then stops the units before they start elsewhere",
-                   machine->id, machine->hostname, count, count == 1 ? "" : "s");
+                   machine->hostname, count, count == 1 ? "" : "s");
 }
 
 int api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
@@ -75,9 +75,9 @@ int api_machine_delete(struct api_request *request, const Fleet__ApiRequest *mes
     r = check_units(request, machine, err);
     if (r >= 0 && votes && voters == 1)
         r = err_set(err, -EEXIST,
-                    "machine %s (%s) is the only one that keeps the cluster's data: add another machine, and "
+                    "machine %s is the only one that keeps the cluster's data: add another machine, and "
                     "wait until it votes (fleetctl list-members)",
-                    machine->id, machine->hostname);
+                    machine->hostname);
     facts = api->backend.voters(api->data);
     if (r >= 0 && facts != NULL)
         r = voters_may_remove(facts, machine->server_id, err);

@@ -10,6 +10,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/security.h"
 
 #define AFFECTED_NAMED_MAX 10u
@@ -51,11 +52,7 @@ static json_t *problem_json(const struct problem *problem, const char *hostname)
 static void add_problem(const struct api_request *request, const struct problem *problem,
                         struct problem_list *list)
 {
-    const struct registry_machine *machine = registry_machine(api_registry(request), problem->machine_id);
-    const struct registry_removed *removed = registry_removed(api_registry(request), problem->machine_id);
-    const char *former =
-        removed != NULL && removed->hostname[0] != '\0' ? removed->hostname : problem->machine_id;
-    json_t *json = problem_json(problem, machine != NULL ? machine->hostname : former);
+    json_t *json = problem_json(problem, registry_machine_name(api_registry(request), problem->machine_id));
     _cleanup_(strlist_done) struct strlist names = {0};
 
     http_json_set_count(

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/machines/machines.h"
 #include "fleetd/api/move/request.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/scheduler/copy_state.h"
@@ -171,7 +172,7 @@ static int go_on(struct home_request *work, struct err *err)
             return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, move_unit(open), move_unit(open));
     if (check_spare(request, move, err) < 0)
         return -EBUSY;
-    if (move_request_hostname(request, move_keeper(move)) == move_keeper(move)) /* The machine was removed. */
+    if (api_find_machine(api_registry(request), move_keeper(move), NULL, &(struct err){0}) < 0) /* Removed. */
         return forget(work);
     memcpy(work->from, move_keeper(move), sizeof work->from);
     for (; work->looked_count < move->group.directories.count && !work->forces; work->looked_count++) {

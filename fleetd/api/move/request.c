@@ -10,12 +10,11 @@
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "protocol/move_task.h"
+#include "raftstore/registry/machine_names.h"
 
 const char *move_request_hostname(const struct api_request *request, const char *machine_id)
 {
-    const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
-
-    return machine != NULL && machine->registered ? machine->hostname : machine_id;
+    return registry_machine_name(api_registry(request), machine_id);
 }
 
 bool move_request_is_older(const struct api_request *request, const char *machine_id)

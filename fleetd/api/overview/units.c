@@ -14,6 +14,7 @@
 #include "fleetd/api/units/rollouts.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/machine_names.h"
 #include "units/name.h"
 
 #define DESCRIPTION_MAX 256u
@@ -71,10 +72,8 @@ static struct tally tally_of(const struct overview_view *view, const struct surv
 
 static void set_machine(const struct overview_view *view, json_t *json, const char *machine_id)
 {
-    const struct registry_machine *machine = registry_machine(api_registry(view->request), machine_id);
-
     http_json_set_text(json, "machineID", machine_id);
-    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : machine_id);
+    http_json_set_text(json, "hostname", registry_machine_name(api_registry(view->request), machine_id));
 }
 
 /* The stored text has one option on each line, and the last Description= counts. */

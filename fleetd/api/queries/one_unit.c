@@ -21,6 +21,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/legacy.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/machine_names.h"
 
 #define STATUS_LINES  10
 #define JOURNAL_LINES 10
@@ -73,7 +74,7 @@ json_t *api_hosts_machine_json(const struct api_hosts *hosts, const struct asked
     json_t *json = json_object();
 
     http_json_set_text(json, "machineID", asked->machine_id);
-    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "hostname", registry_hostname(api_registry(hosts->request), asked->machine_id));
     http_json_set_text(json, "machineIP", machine != NULL ? machine->public_ip : "");
     if (machine != NULL)
         http_json_set_text(json, "machineState", api_machine_state(api_scheduler(hosts->request), machine));
@@ -249,8 +250,6 @@ static json_t *not_asked_json(const struct api_hosts *hosts)
     for (size_t i = 0; i < hosts->past.count; i++) {
         const struct past_machine *past = &hosts->past.items[i];
         const struct asked_host *asked = api_hosts_find(hosts, past->machine_id);
-        const struct registry_machine *machine =
-            registry_machine(api_registry(hosts->request), past->machine_id);
         _cleanup_(freep) char *why = NULL;
         json_t *json;
 
@@ -260,7 +259,8 @@ static json_t *not_asked_json(const struct api_hosts *hosts)
         json = json_object();
         http_json_set_text(json, "name", past->unit);
         http_json_set_text(json, "machineID", past->machine_id);
-        http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+        http_json_set_text(json, "hostname",
+                           registry_hostname(api_registry(hosts->request), past->machine_id));
         http_json_set_count(json, "until", past->left_wall_ms);
         http_json_set_text(json, "error",
                            why != NULL ? why : "too many machines have the units: name this one");

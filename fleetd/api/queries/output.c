@@ -13,6 +13,7 @@
 #include "fleetd/api/units/runs.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/machine_names.h"
 
 /* A short job ends before that, and then its hosts are asked only once. */
 #define FIRST_LINES_MS 100
@@ -45,10 +46,9 @@ static bool one_has_ended(const struct api_hosts *hosts)
 static json_t *run_json(const struct api_request *request, const struct registry_unit *unit,
                         const struct registry_run *run)
 {
-    const struct registry_machine *machine = registry_machine(api_registry(request), run->machine_id);
     json_t *json = api_run_json(unit, run);
 
-    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "hostname", registry_hostname(api_registry(request), run->machine_id));
     return json;
 }
 
@@ -67,7 +67,6 @@ static json_t *unit_json(const struct api_request *request, const struct api_lau
     const size_t run_count = final != NULL ? (size_t)(final - unit->runs.items) + 1 : unit->runs.count;
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         scheduler_status_brief(api_scheduler(request), name);
-    const struct registry_machine *machine = registry_machine(api_registry(request), status->machine_id);
     json_t *json = json_object(), *runs = json_array();
     struct registry_run run;
 
@@ -79,7 +78,7 @@ static json_t *unit_json(const struct api_request *request, const struct api_lau
     http_json_set_text(json, "result",
                        run_result_to_string(final != NULL ? final->result : unit->runs.finished));
     http_json_set_text(json, "machineID", status->machine_id);
-    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "hostname", registry_hostname(api_registry(request), status->machine_id));
     http_json_set_text(json, "reason", status->reason);
     for (size_t i = 0; i < run_count; i++)
         json_array_append_new(runs, run_json(request, unit, &unit->runs.items[i]));

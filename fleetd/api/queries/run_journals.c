@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "fleetd/api/authorize.h"
 #include "fleetd/api/units/runs.h"
+#include "raftstore/registry/machine_names.h"
 
 /* The journals of at most so many runs are read together: each makes the search slower. */
 #define RUNS_ASKED_MAX 256u
@@ -88,8 +89,8 @@ static int choose_one(struct api_hosts *hosts, const struct registry_unit *unit,
                        unit->runs.items[0].number, unit->runs.all + runs);
     machine = registry_machine(api_registry(hosts->request), run->machine_id);
     if (machine == NULL || !machine->registered)
-        return err_set(err, -ENOENT, "unit %s: run %u was on a machine that has left the cluster", unit->name,
-                       run->number);
+        return err_set(err, -ENOENT, "unit %s: run %u was on %s, which has left the cluster", unit->name,
+                       run->number, registry_machine_name(api_registry(hosts->request), run->machine_id));
     hosts->run = run->number;
     if (!is_known(run) && run->result == RUN_INTERRUPTED && run->begin_wall_ms != 0 &&
         api_admit(hosts->request, PKI_ROLE_OPERATOR, &(struct err){0}) == 0) {

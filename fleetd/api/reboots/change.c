@@ -18,6 +18,7 @@
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 #define WINDOW_MAX_MS (UINT64_C(365) * 24 * 3600000)
@@ -350,12 +351,11 @@ static void queue(struct api_request *request)
 static int check_cancelled(const struct api_request *request, const struct strlist *ids, struct err *err)
 {
     for (size_t i = 0; i < ids->count; i++) {
-        const struct registry_machine *machine = registry_machine(api_registry(request), ids->items[i]);
         const struct registry_reboot *reboot = registry_reboot(api_registry(request), ids->items[i]);
 
         if (!reboot_is_open(reboot) && (reboot == NULL || !reboot->halts))
             return err_set(err, -ENOENT, "machine %.255s is not in the queue of reboots",
-                           machine != NULL ? machine->hostname : ids->items[i]);
+                           registry_machine_name(api_registry(request), ids->items[i]));
     }
     return 0;
 }

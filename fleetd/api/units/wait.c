@@ -17,6 +17,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/machine_names.h"
 #include "units/name.h"
 
 #define TIMEOUT_DEFAULT_MS 10000
@@ -240,7 +241,7 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     http_json_set_text(json, "subState", status->sub_state);
     http_json_set_text(json, "machineID", status->machine_id);
     http_json_set_text(json, "machineIP", machine != NULL ? machine->public_ip : "");
-    http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
+    http_json_set_text(json, "hostname", registry_hostname(registry, status->machine_id));
     http_json_set_text(json, "reason", status->reason);
     if (status->result[0] != '\0') {
         http_json_set_text(json, "result", status->result);

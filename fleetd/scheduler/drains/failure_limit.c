@@ -102,8 +102,7 @@ static void prolong(struct scheduler *scheduler, struct failing *failing, uint64
 
 char *scheduler_failing_text(const struct scheduler *scheduler, const struct failing *failing)
 {
-    const struct registry_machine *machine = registry_machine(scheduler->registry, failing->machine_id);
-    const char *name = machine != NULL ? machine->hostname : failing->machine_id,
+    const char *name = scheduler_hostname(scheduler, failing->machine_id),
                *key = failing->limit.own ? "its FailureLimitBurst" : "the cluster's failure_limit_burst";
     _cleanup_(freep) char *interval = duration_format(failing->limit.interval_ms);
 

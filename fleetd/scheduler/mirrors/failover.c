@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/reboots/queue.h"
 #include "raftstore/registry/homes/sharers.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "units/name.h"
 
@@ -157,7 +158,8 @@ static void judge_writers(struct inquiry *q)
         if (writers.unleased != NULL)
             OBJECT(q, FAILOVER_OBSTACLE_WRITER,
                    "%s may still run on %s: switch that machine off, and run: fleetctl confirm-lost %s",
-                   writers.unleased, q->home_name, q->home_name);
+                   writers.unleased, q->home_name,
+                   registry_machine_argument(q->scheduler->registry, q->mirror->from));
     } else if (!attempt_can_ask(q->scheduler, q->mirror->from)) {
         OBJECT(q, FAILOVER_OBSTACLE_WAIT, "it is not known yet whether %s is lost", q->home_name);
     } else if (q->asker == BY_USER && writers.running != NULL &&

@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/state.h"
+#include "raftstore/registry/machine_names.h"
 
 #define ATTEMPTS_MAX    3u
 #define ABSENT_MS       (2 * 60000u)  /* A machine may lack a session for this long while the units run, */
@@ -399,7 +400,7 @@ static void review_installing(const struct step *s)
         SAY(s, "%s", doing);
     else
         SAY(s, "%s (to go back, with all data: fleetctl move %s %s --copied)", doing, move_unit(move),
-            scheduler_hostname(s->scheduler, move->from));
+            registry_machine_argument(s->scheduler->registry, move->from));
     if (can_install &&
         attempt_on_target(tasks_of(s), move_sends_data(move) ? MOVE_TASK_INSTALL : MOVE_TASK_TAKE_OVER))
         propose(s, MOVE_RETIRING, "");

@@ -3,27 +3,18 @@
 #include <config.h>
 
 #include "raftstore/registry/events/events.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/state.h"
-
-static const char *hostname_of(const struct registry *registry, const char *machine_id)
-{
-    const struct registry_machine *machine = registry_machine(registry, machine_id);
-    const struct registry_removed *removed = registry_removed(registry, machine_id);
-
-    if (machine != NULL && machine->registered)
-        return machine->hostname;
-    return removed != NULL ? removed->hostname : "";
-}
 
 const char *registry_event_hostname(const struct registry *registry, const struct registry_event *event)
 {
     return event->former_hostname[0] != '\0' ? event->former_hostname
-                                             : hostname_of(registry, event->machine_id);
+                                             : registry_hostname(registry, event->machine_id);
 }
 
 void registry_events_keep_hostname(struct registry *registry, const char *machine_id, const char *new_name)
 {
-    const char *name = hostname_of(registry, machine_id);
+    const char *name = registry_hostname(registry, machine_id);
 
     if (registry->level < FEATURE_LEVEL_IDENTITY || name[0] == '\0' || streq(name, new_name))
         return;

@@ -408,7 +408,7 @@ def move_past_unfit_host(judge: Judge) -> None:
     judge.site.write(unit, f"[Service]\nExecStart={program}\nStateDirectory=wiki\n[X-Fleet]\nUpdateWatchSec=1s\n")
     forecast = judge.site.shell(f"fleetctl apply {unit} >&2; fleetctl move --dry-run {unit}")
     [home] = judge.site.cluster.where(unit)
-    [unfit] = (host for host in judge.site.cluster.others_of(home) if host.ip in forecast)
+    [unfit] = (host for host in judge.site.cluster.others_of(home) if f" to {host.name} " in forecast)
     [fit] = set(judge.site.servers) - {home, unfit}
     unfit.run(["rm", program])
     judge.run(f"fleetctl move {unit}", may_fail=True)

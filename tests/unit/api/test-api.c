@@ -692,7 +692,7 @@ static void test_confirm_lost(void **state)
         {"{\"machines\":\"x\"}", 400, "unable to decode body"},
         {"{\"machines\":[7]}", 400, "unable to decode body: each machine must be a string"},
         {"{\"machines\":[\"" ID_A "\",\"nobody\"]}", 404, "machine nobody does not exist"},
-        {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"]}", 409, "machine " ID_B " () is reachable, so"},
+        {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"]}", 409, "machine " ID_B " is reachable, so"},
     };
     struct world *world = *state;
 

@@ -241,7 +241,7 @@ static void test_machine_with_units_is_kept(void **state)
     put(world, "a.service", "{\"desiredState\":\"launched\"," PLAIN "}", 201);
     place(world, "a.service", ID_B);
     ask(world, "DELETE", V1 "/machines/" ID_B, NULL);
-    assert_error(world, 409, "machine " ID_B " (host) has 1 unit: drain it first");
+    assert_error(world, 409, "machine host has 1 unit: drain it first");
     assert_non_null(registry_machine(world->registry, ID_B));
     ask_raw(world, &(struct ask){.method = "DELETE", .path = V1 "/machines/" ID_B, .query = "force=yes"});
     assert_int_equal(world->status, 204);
@@ -278,7 +278,7 @@ static void test_last_voter_is_kept(void **state)
 
     add_three(world);
     ask_raw(world, &(struct ask){.method = "DELETE", .path = V1 "/machines/" ID_A, .query = "force=yes"});
-    assert_error(world, 409, "machine " ID_A " (host) is the only one that keeps the cluster's data");
+    assert_error(world, 409, "machine host is the only one that keeps the cluster's data");
     assert_int_equal(world->hand_overs, 0);
 }
 
