@@ -15,6 +15,7 @@
 #include "base/utf8.h"
 #include "fleetctl/dashboard/server.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/releases/statement.h"
 #include "fleetctl/verbs.h"
 
 #define TOKEN_MS_DEFAULT (UINT64_C(2) * 60 * 1000)
@@ -173,6 +174,7 @@ static int run(struct ctl *ctl, struct settings *settings, struct err *err)
     _cleanup_(dashboard_series_freep) struct dashboard_series *series = NULL;
     _cleanup_(dashboard_login_freep) struct dashboard_login *login = NULL;
     _cleanup_(freep) char *endpoint = utf8_plain(ctl_api_where(ctl->api), SIZE_MAX);
+    _cleanup_(json_decrefp) json_t *statement = statement_new_restoring(NULL);
     int r = catch_signals(err);
 
     if (r == 0)
@@ -190,7 +192,8 @@ static int run(struct ctl *ctl, struct settings *settings, struct err *err)
                                                 .upstream = upstream,
                                                 .series = series,
                                                 .allows_changes = ctl->options.dashboard.allow_changes,
-                                                .endpoint = endpoint},
+                                                .endpoint = endpoint,
+                                                .user = ctl_api_text(statement, "login")},
                             settings, err);
 }
 

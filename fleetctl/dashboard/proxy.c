@@ -146,6 +146,8 @@ static struct dashboard_reply pass(const struct dashboard *dashboard, const stru
         write_target(path, access == DASHBOARD_READS ? &request->query : &(struct strlist){0}, &target);
     if (body != NULL && access == DASHBOARD_READS)
         call.wait_ms = take_wait(body);
+    if (access == DASHBOARD_CHANGES && json_is_object(json_object_get(body, "source")))
+        json_object_set_new(json_object_get(body, "source"), "login", json_string(dashboard->user));
     call.path = target.text;
     return dashboard_upstream_pass(dashboard->upstream, &call);
 }

@@ -22,6 +22,7 @@ struct dashboard {
     struct dashboard_series *series;
     bool allows_changes;
     const char *endpoint; /* For people. */
+    const char *user;     /* The login name that a rollback states; "": none. */
 };
 
 struct dashboard_request {

@@ -33,12 +33,36 @@ static bool restarts_or_scales(const json_t *body)
     return has_only(body, of_request, ARRAY_SIZE(of_request));
 }
 
+/* The page cannot choose a revision, or force a unit onto other data. */
+static bool controls_rollouts(const json_t *body)
+{
+    static const char *const keys[] = {"units", "action", "warnings", "group"};
+
+    return has_only(body, keys, ARRAY_SIZE(keys));
+}
+
+/* The page asks what a rollback would do, and then undoes just that. It cannot choose a release, or force. */
+static bool undoes_newest(const json_t *body)
+{
+    static const char *const of_dry_run[] = {"application", "dryRun"};
+    static const char *const of_request[] = {"application", "ifNewest", "source"};
+    static const char *const of_source[] = {"commit", "dirty"};
+
+    if (json_is_true(json_object_get(body, "dryRun")))
+        return has_only(body, of_dry_run, ARRAY_SIZE(of_dry_run));
+    if (json_integer_value(json_object_get(body, "ifNewest")) <= 0)
+        return false;
+    return has_only(body, of_request, ARRAY_SIZE(of_request)) &&
+           has_only(json_object_get(body, "source"), of_source, ARRAY_SIZE(of_source));
+}
+
 static const struct route {
     const char *method;
     const char *path; /* With a slash at the end: one name follows. */
     enum dashboard_access access;
     bool (*accepts)(const json_t *body); /* NULL: every body. */
 } routes[] = {
+    {"GET", "application-status/", .access = DASHBOARD_READS},
     {"GET", "events", .access = DASHBOARD_READS},
     {"GET", "explain/", .access = DASHBOARD_READS},
     {"GET", "history/", .access = DASHBOARD_READS},
@@ -52,6 +76,7 @@ static const struct route {
     {"GET", "problems", .access = DASHBOARD_READS},
     {"GET", "rebalance", .access = DASHBOARD_READS},
     {"GET", "reboots", .access = DASHBOARD_READS},
+    {"GET", "releases", .access = DASHBOARD_READS},
     {"GET", "rollouts", .access = DASHBOARD_READS},
     {"GET", "rollouts/", .access = DASHBOARD_READS},
     {"GET", "runs", .access = DASHBOARD_READS},
@@ -69,7 +94,8 @@ static const struct route {
     {"POST", "plan", .access = DASHBOARD_READS},
     {"POST", "statuses", .access = DASHBOARD_READS},
     {"POST", "availability", .access = DASHBOARD_CHANGES},
-    {"POST", "rollouts", .access = DASHBOARD_CHANGES},
+    {"POST", "rollbacks", .access = DASHBOARD_CHANGES, .accepts = undoes_newest},
+    {"POST", "rollouts", .access = DASHBOARD_CHANGES, .accepts = controls_rollouts},
     {"POST", "units", .access = DASHBOARD_CHANGES, .accepts = restarts_or_scales},
 };
 

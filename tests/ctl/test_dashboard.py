@@ -219,7 +219,7 @@ def changing_routes() -> list[tuple[str, str]]:
 
 
 def test_dashboard_refuses_every_changing_route(b: Bench) -> None:
-    allowed = [("POST", "availability"), ("POST", "rollouts"), ("POST", "units")]
+    allowed = [("POST", "availability"), ("POST", "rollouts"), ("POST", "units")]  # With this body.
     for args in ((), ("--allow-changes",)):
         with Dashboard(b, *args).log_in() as d:
             for method, path in changing_routes():
@@ -254,6 +254,32 @@ def test_dashboard_allows_only_the_listed_changes(b: Bench) -> None:
             assert d.ask("POST", "/fleet/v1/" + path, body) == (204, b"")
     assert [(path[1:], body) for method, path, _, body, _ in b.fake.log if method == "POST"] == changes
     assert len({key for key, _ in b.fake.keys}) == len(changes), "each change has an idempotency key"
+
+
+def test_dashboard_undoes_only_the_release_of_a_dry_run(b: Bench) -> None:
+    b.fake.on("POST", "/rollbacks", json={"result": "rolled-back"})
+    dry_run: Json = {"application": "a1", "dryRun": True}
+    undo: Json = {"application": "a1", "ifNewest": 7, "source": {"commit": "1a2b", "dirty": False}}
+    with Dashboard(b).log_in() as d:
+        for body in (dry_run, undo):
+            assert d.refusal("POST", "/fleet/v1/rollbacks", body) == (403, "read-only"), body
+    with Dashboard(b, "--allow-changes", env={"GITHUB_ACTOR": "ann"}).log_in() as d:
+        for body in ({"application": "a1"}, dry_run | {"dryRun": False}, dry_run | {"dryRun": "yes"}, dry_run | {"force": True},
+                     undo | {"ifNewest": 0}, undo | {"ifNewest": None}, undo | {"ifNewest": "7"}, undo | {"force": True},
+                     undo | {"release": 1}, undo | {"source": {"login": "bob"}}, undo | {"source": {"id": "1"}}):
+            assert d.refusal("POST", "/fleet/v1/rollbacks", body) == (403, "not-passed"), body
+        for more in ({"force": True}, {"toRevision": 1}, {"source": {"login": "bob"}}):
+            body = {"units": ["a.service"], "action": "rollback", **more}
+            assert d.refusal("POST", "/fleet/v1/rollouts", body) == (403, "not-passed"), body
+        for origin in ("https://other.example", "null", None):
+            assert d.refusal("POST", "/fleet/v1/rollbacks", undo, Origin=origin) == (403, "bad-origin"), origin
+        assert d.refusal("POST", "/fleet/v1/rollbacks", undo, X_Fleet_Key=None) == (403, "bad-key")
+        assert d.refusal("POST", "/fleet/v1/rollbacks", undo, Content_Type="text/plain") == (415, "bad-request")
+        assert passed(b) == []
+        for body in (dry_run, undo):
+            assert d.ask("POST", "/fleet/v1/rollbacks", body) == (200, {"result": "rolled-back"})
+    stated = undo | {"source": {"commit": "1a2b", "dirty": False, "login": "ann"}}
+    assert [body for method, _, _, body, _ in b.fake.log if method == "POST"] == [dry_run, stated]
 
 
 def test_dashboard_passes_names_queries_and_errors(b: Bench) -> None:

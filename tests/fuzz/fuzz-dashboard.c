@@ -54,6 +54,8 @@ static void check_route(const char *method, const char *path, const json_t *body
         return;
     assert(strchr(path, '/') == strrchr(path, '/') && !str_has_suffix(path, "/.."));
     assert(access == DASHBOARD_READS || streq(method, "POST"));
+    assert(access == DASHBOARD_READS || streq(path, "availability") ||
+           json_object_get(body, "force") == NULL);
     json_array_foreach (json_object_get(body, "units"), i, unit)
         assert(access == DASHBOARD_READS || !streq(path, "units") ||
                json_object_get(unit, "options") == NULL);
