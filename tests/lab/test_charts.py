@@ -52,6 +52,7 @@ def test_add_ons_stay_in_the_background(cluster: Cluster) -> None:
 def test_each_cause_takes_three_clicks_at_most(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         tab.click("a", "shop")
+        tab.click(".tabs a", "Charts")
         tab.wait_text("search without an index", card("Releases"))
         tab.wait_text("slow: 200 web.8080 GET shop.test/search", card("Slow"))
         wait_highest(tab, "Memory by unit", "mailer.service")
@@ -67,6 +68,7 @@ def test_each_cause_takes_three_clicks_at_most(cluster: Cluster) -> None:
 def test_the_keyboard_chooses_a_period(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         tab.click("a", "shop")
+        tab.click(".tabs a", "Charts")
         tab.wait_text("scanning all products", card("Journal"))
         tab.visit(tab.evaluate("location.hash") + "&first=yes")
         tab.wait_text("Serving", card("Journal"))
@@ -115,6 +117,7 @@ def test_a_pause_is_a_gap_and_names_stay_text(cluster: Cluster) -> None:
     shop.wait_value('fleet_unit_memory_bytes{unit="odd.service"}', 1)
     with visit(cluster, "#/") as tab:
         tab.click("a", MARKUP)
+        tab.click(".tabs a", "Charts")
         wait_highest(tab, "Memory by unit", "odd.service")
         tab.wait_text(MARKUP, card("Journal"))
         assert not tab.texts("main img")

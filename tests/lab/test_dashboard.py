@@ -14,6 +14,7 @@ import showcase
 from browser import Browser, Dashboard, Tab
 from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
+from layout import OVERFLOWING, layout_faults
 from testing import Needs, NotHere, lab_test
 
 TOPIC = "dashboard"
@@ -37,12 +38,6 @@ COUNT_REQUESTS = """{
 }"""
 # A headless browser gives each window the focus. A desktop gives it to one, and the page relies on that.
 LACK_FOCUS = "document.hasFocus = () => false;"
-# Elements that reach beyond the window, or that a card cuts off.
-OVERFLOWING = """[...document.querySelectorAll("body *")].filter((one) => {
-    const box = one.getBoundingClientRect(), card = one.parentElement.closest(".card")?.getBoundingClientRect();
-    return box.width > 1 && (box.left < -0.5 || box.right > (card?.right ?? innerWidth) + 0.5);
-}).map((one) => one.outerHTML.slice(0, 80)).slice(0, 3)
-  .concat(document.documentElement.scrollWidth > innerWidth ? ["the page"] : [])"""
 VIOLATIONS = """axe.run({resultTypes: ["violations"]}).then(({violations}) =>
     violations.map(({id, nodes}) => `${id}: ${nodes[0].html.slice(0, 150)}: ${nodes[0].failureSummary}`))"""
 
@@ -83,7 +78,7 @@ def test_a_degraded_application_is_not_well(cluster: Cluster) -> None:
         tab.wait_text("No errors, but 1 degraded application", "h1")
         tab.click("[aria-label=Applications] a", name)
         tab.wait_text("left.service: it is stopped", ".heading")
-        assert tab.texts("tbody th") == [name] and not tab.texts("main img")
+        assert tab.texts("h1") == [name] and not tab.texts("main img")
     ctl(cluster, "destroy", f"{name}/")
 
 
@@ -222,12 +217,13 @@ def test_one_cause_is_one_problem_of_one_application(cluster: Cluster) -> None:
         tab.wait_text("pages.service is stuck", ".problems")
         [item] = (text for text in tab.texts(".problems li") if "store@" in text or "pages" in text)
         assert item.index("store@") < item.index("pages"), item
-        assert tab.texts("h1")[0].split()[0] == str(len(tab.texts(".problems li")))
+        assert tab.texts(".counter")[0].split()[0] == str(len(tab.texts(".problems li")))
         assert tab.texts(".tile:first-child .bar [data-tone=bad]")
         tab.click("[aria-label=Applications] a", "wiki")
         tab.wait_text("degraded", ".heading")
-        assert "https://wiki.example" in tab.texts(".heading a") and "no proxy" in tab.texts(".heading .tag")[0]
-        assert tab.texts("tbody .strong") == ["store@.service", "pages.service"] and tab.texts("tbody th") == ["wiki"]
+        tab.wait_text("no proxy", ".url")
+        assert tab.texts(".url a") == ["https://wiki.example"] and len(tab.texts(".problems > li")) == 1
+        assert tab.texts("[aria-label=Services] .strong") == ["store@.service", "pages.service"]
         tab.visit("#/units/store@1.service?tab=journal")
         tab.wait_text("bye", ".journal")
         assert "container died" not in tab.texts(".journal")[0] and tab.texts("[name=podman]")
@@ -246,11 +242,12 @@ def test_one_cause_is_one_problem_of_one_application(cluster: Cluster) -> None:
 
 
 def faults_of(tab: Tab, what: str) -> list[str]:
-    faults = [f"{what}: {text}" for text in tab.texts(".failure")]
+    faults = [f"{what}: {text}" for text in tab.texts(".failure")] + layout_faults(tab, what)
     for width, scheme in ((390, "light"), (1280, "light"), (1280, "dark")):
         tab.resize(width, 844)
         tab.set_scheme(scheme)
-        faults += [f"{what}, {width} px, {scheme}: {fault}" for fault in tab.evaluate(OVERFLOWING) + tab.evaluate(VIOLATIONS)]
+        tab.wait_frame()
+        faults += [f"{what}, {width} px, {scheme}: {fault}" for fault in tab.evaluate(VIOLATIONS)]
     return faults
 
 
@@ -479,15 +476,10 @@ def test_mirrors_show_the_cost_of_a_loss(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         for text in (f"{mirror['mirror']}, ", " s old", "fails over, and loses at most", "waits for its home"):
             tab.wait_text(text, "[aria-label=Data]")
-        tab.resize(1300, 800)
-        assert tab.evaluate("""{
-            const table = document.querySelector("[aria-label=Data] table"), cell = table.rows[1].cells[3];
-            const reason = cell.appendChild(new Text(" a long reason".repeat(20)));
-            const heights = [...table.querySelectorAll("a[href*=machines]")].map((one) => one.offsetHeight);
-            reason.remove();
-            Math.max(...heights) }""") < 30, "a host name is broken in two"
         tab.resize(360, 740)
+        tab.wait_frame()
         assert tab.evaluate(OVERFLOWING) == []
+        assert not (faults := layout_faults(tab, "the overview")), "\n".join(faults)
         tab.visit("#/units/ledger.service")
         tab.wait_text("Placement", ".tabs")
         tab.wait_text("fails over", "[aria-label=Data]")

@@ -6,8 +6,10 @@ import { ApiError, asApiError, openSession } from "./core/api.js";
 import { patch } from "./core/dom.js";
 import { Live } from "./core/live.js";
 import { currentRoute, takeToken } from "./core/route.js";
+import { fitTables } from "./core/words.js";
 import { focusMain, frame, gate } from "./parts/frame.js";
 import { openSearch } from "./parts/search.js";
+import { applicationScreen } from "./screens/application.js";
 import { chartsScreen } from "./screens/charts.js";
 import { eventsScreen } from "./screens/events.js";
 import { jobsScreen } from "./screens/jobs.js";
@@ -33,6 +35,7 @@ let isDrawDue = false;
 function chooseScreen(context) {
   const { section, name } = context.route;
   switch (section) {
+    case "applications": return name ? applicationScreen(context) : overviewScreen();
     case "units": return name ? unitScreen(context) : unitsScreen(context);
     case "machines": return name ? machineScreen(context) : machinesScreen(context);
     case "charts": return chartsScreen(context);
@@ -52,6 +55,7 @@ function draw() {
   } else if (session && screen) {
     patch(root, frame(route, session, live, live.overview && screen.view(live.overview)));
   }
+  fitTables();
   document.title = [root.querySelector("h1")?.textContent, "fleet"].filter(Boolean).join(" · ");
 }
 
@@ -95,6 +99,7 @@ function onKey(event) {
 addEventListener("hashchange", navigate);
 addEventListener("storage", () => screen || navigate()); // Another tab has logged in.
 addEventListener("keydown", onKey);
+addEventListener("resize", fitTables);
 document.addEventListener("visibilitychange", followIfVisible);
 setInterval(redraw, AGES_MS);
 void navigate();

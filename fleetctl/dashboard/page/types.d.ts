@@ -39,6 +39,12 @@ export interface Tab {
   view(unit: Unit, instances: Instance[]): Child;
 }
 
+/** A part of an application's screen. */
+export interface ApplicationTab {
+  resources(overview: Overview): Resource<unknown>[];
+  view(overview: Overview, application: Application): Child;
+}
+
 /** Something that has a machine. */
 export interface Placed {
   machineID?: string;
@@ -89,8 +95,65 @@ export interface Application {
   active: number;
   instances: StateCount[];
   addOn?: string;
-  urls: { url: string; service: string; certificate: string; reason?: string }[];
-  notices?: { topic: string; state: string; text: string; lastGood: number }[];
+  urls: PublishedURL[];
+  notices?: Notice[];
+}
+
+export interface ApplicationStatus extends Application {
+  site?: string;
+  release?: Release;
+  runningRelease?: Release;
+  survival?: { verdict: string; summary?: string; losses?: { machineID: string; name: string; reason: string }[] };
+  services: { unit: string; hosts: string[]; built?: boolean }[];
+  data: Mirror[];
+  problems: Problem[];
+}
+
+export interface PublishedURL {
+  url: string;
+  service: string;
+  state: string;
+  certificate: string;
+  reason?: string;
+  verdict?: string;
+  why?: string;
+}
+
+export interface Notice {
+  topic: string;
+  state: string;
+  text: string;
+  lastGood: number;
+}
+
+export interface Release {
+  application: string;
+  number: number;
+  created: number;
+  user: string;
+  login: string;
+  commit: string;
+  dirty: boolean;
+  message: string;
+  tag: string;
+  verdict: string;
+  reason: string;
+  undoneBy?: number;
+  undoes?: number;
+  returnsTo?: number;
+  units: { name: string; change: string; revision: number }[];
+}
+
+export interface Rollback {
+  result: string;
+  reason?: string;
+  newest: number;
+  undoes?: number;
+  returnsTo: number;
+  releaseNumber?: number;
+  units: { name: string; fromRevision: number; toRevision: number }[];
+  left: { text: string }[];
+  warnings: string[];
 }
 
 export interface Problem extends Placed {
@@ -104,6 +167,9 @@ export interface Problem extends Placed {
   advice: string;
   affectedCount: number;
   affectedUnits: string[];
+  /** Of site-down: the first URL that is down, and all of them. */
+  url?: string;
+  parts?: string[];
 }
 
 export interface Machine {
@@ -170,6 +236,8 @@ export interface Revision {
   user: string;
   message: string;
   created: number | null;
+  changed: number | null;
+  failed?: (Placed & { name: string })[];
   image?: string;
   imageDigest?: string;
   release?: string;
@@ -291,6 +359,8 @@ export interface Mirror {
   lossSeconds: number | null;
   reason: string;
   fault: string;
+  /** Only in an application's status. */
+  backup?: Notice;
 }
 
 export interface Mirrors {

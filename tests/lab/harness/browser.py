@@ -139,10 +139,13 @@ class Tab:
     def wait_loaded(self) -> None:
         self.wait("Boolean(document.querySelector('h1')) && !document.querySelector('[aria-busy]')")
 
+    def wait_frame(self) -> None:
+        self.evaluate("new Promise((done) => setTimeout(() => requestAnimationFrame(() => requestAnimationFrame(done))))")
+
     def visit(self, fragment: str) -> None:
         """Goes to another address within the page, and waits until it has all its data."""
-        self.evaluate(f"location.hash = {json.dumps(fragment)};"
-                      "new Promise((done) => setTimeout(() => requestAnimationFrame(() => requestAnimationFrame(done))))")
+        self.evaluate(f"location.hash = {json.dumps(fragment)}")
+        self.wait_frame()
         self.wait_loaded()
 
     def click(self, selector: str, text: str = "") -> None:

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Screens describe the page with h(), and patch() changes only what differs. So focus, selection and scroll positions
-// survive updates. A string always becomes a text node, and never markup.
+// survive updates. A string always becomes text, and never markup.
+
+import { hasFragileWord, setWords } from "./words.js";
 
 /**
  * @typedef {Record<string, unknown>} Props  Attributes; also "key", "value", "onEVENT" and "--property".
@@ -11,6 +13,7 @@
  */
 
 const SVG = "http://www.w3.org/2000/svg";
+const WORDS = "fleet-text";
 
 /** @type {WeakMap<Node, Described>} */
 const described = new WeakMap();
@@ -66,7 +69,7 @@ function update(element, wanted) {
 
 /** @param {Described | string} wanted */
 function create(wanted) {
-  if (typeof wanted === "string") return document.createTextNode(wanted);
+  if (typeof wanted === "string") return hasFragileWord(wanted) ? document.createElement(WORDS) : document.createTextNode(wanted);
   const [name = "", ...classes] = wanted.tag.split(".");
   const element = name === "svg" || name === "path" ? document.createElementNS(SVG, name) : document.createElement(name);
   if (classes.length > 0) element.classList.add(...classes);
@@ -75,10 +78,11 @@ function create(wanted) {
 
 /**
  * Nodes of the same identity are reused in their order.
- * @param {Described | string | undefined} child  Undefined means a text node.
+ * @param {Described | string} child
  */
 function identity(child) {
-  return typeof child === "object" ? `${child.tag} ${child.props.key ?? ""}` : "";
+  if (typeof child === "string") return hasFragileWord(child) ? WORDS : "";
+  return `${child.tag} ${child.props.key ?? ""}`;
 }
 
 /**
@@ -111,12 +115,14 @@ export function patch(parent, content) {
   /** @type {Map<string, ChildNode[]>} */
   const unused = new Map();
   for (let node = parent.lastChild; node; node = node.previousSibling) {
-    const id = identity(described.get(node));
+    const before = described.get(node);
+    const id = !before && node instanceof Element ? WORDS : identity(before ?? "");
     if (!unused.get(id)?.push(node)) unused.set(id, [node]);
   }
   const nodes = flatten(content).map((wanted) => {
     const node = unused.get(identity(wanted))?.pop() ?? create(wanted);
     if (typeof wanted !== "string") update(/** @type {HTMLElement} */ (node), wanted);
+    else if (node instanceof Element) setWords(node, wanted);
     else if (node.nodeValue !== wanted) node.nodeValue = wanted;
     return node;
   });

@@ -83,13 +83,26 @@ export function imageName({ image, imageDigest, release }) {
 }
 
 /**
- * "Release 7, commit 1a2b3c4-dirty". A client can state any text as its commit.
+ * "1a2b3c4-dirty". A client can state any text as its commit.
+ * @param {{commit?: string, dirty?: boolean}} source
+ */
+export function commitName({ commit = "", dirty }) {
+  return `${/^[0-9a-f]+$/.test(commit) ? commit.slice(0, 7) : commit}${dirty ? "-dirty" : ""}`;
+}
+
+/**
+ * "Release 7, commit 1a2b3c4-dirty".
  * @param {{releaseNumber?: number, commit?: string, dirty?: boolean}} revision
  */
 export function releaseName({ releaseNumber, commit, dirty }) {
   if (!releaseNumber) return "";
   if (!commit) return `Release ${releaseNumber}`;
-  return `Release ${releaseNumber}, commit ${/^[0-9a-f]+$/.test(commit) ? commit.slice(0, 7) : commit}${dirty ? "-dirty" : ""}`;
+  return `Release ${releaseNumber}, commit ${commitName({ commit, dirty })}`;
+}
+
+/** @param {string} user  As the API has it. */
+export function userName(user) {
+  return user.replace(/^uid 0 on /, "root on ");
 }
 
 /** @param {string} text */

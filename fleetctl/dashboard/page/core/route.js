@@ -16,7 +16,10 @@ function decode(text) {
 /** @returns {Route} */
 export function currentRoute() {
   const [, section = "", name = "", query = ""] = /^#\/([^/?]*)\/?([^?]*)(.*)$/.exec(location.hash) ?? [];
-  return { section, name: decode(name), params: new URLSearchParams(query) };
+  const params = new URLSearchParams(query);
+  const bookmarked = section === "units" && params.get("applicationID"); // Up to 3.2, this was the address of an application.
+  if (bookmarked) return { section: "applications", name: bookmarked, params };
+  return { section, name: decode(name), params };
 }
 
 /**

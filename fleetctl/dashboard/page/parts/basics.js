@@ -34,6 +34,17 @@ export function card(title, content, aside) {
   return h("section.card", { key: title, "aria-label": title }, h("header", {}, h("h2", {}, title), aside), content);
 }
 
+/**
+ * @param {string} label
+ * @param {readonly {key: string, title: string}[]} items
+ * @param {string} chosen
+ * @param {(key: string) => string} hrefOf
+ */
+export function tabs(label, items, chosen, hrefOf) {
+  return h("nav.tabs", { "aria-label": label },
+    items.map(({ key, title }) => h("a", { href: hrefOf(key), "aria-current": key === chosen && "true" }, title)));
+}
+
 /** @param {...Child} text */
 export function empty(...text) {
   return h("p.empty", {}, text);
@@ -71,6 +82,7 @@ export function detail(text) {
  * @property {string} title
  * @property {(row: T) => Child} cell
  * @property {string} [class]  "wide": only on wide screens; "tight": as narrow as possible; "number".
+ * @property {boolean} [isSubject]  By default, it is the first column without a class.
  */
 
 /**
@@ -81,12 +93,15 @@ export function detail(text) {
  * @param {{key: (row: T) => string, title: (first: T) => Child}} [groups]
  */
 export function table(rows, key, columns, groups) {
+  // If the cells are stacked (core/words.js), the row's subject comes first, and each other cell shows its title.
+  const subject = columns.find((column) => column.isSubject) ?? columns.find((column) => !column.class);
+  const cell = (/** @type {Column<T>} */ column, /** @type {T} */ row) =>
+    h("td", { class: column.class, "data-title": column !== subject && column.title }, column.cell(row));
   return h("table", {},
     h("thead", {}, h("tr", {}, columns.map((column) => h("th", { scope: "col", class: column.class }, column.title)))),
     groupBy(rows, (row) => groups?.key(row) ?? "").map((group) => h("tbody", { key: `group ${groups?.key(group[0]) ?? ""}` },
       groups && h("tr", { key: "title" }, h("th", { scope: "rowgroup", colspan: columns.length }, groups.title(group[0]))),
-      group.map((row) =>
-        h("tr", { key: key(row) }, columns.map((column) => h("td", { class: column.class }, column.cell(row))))))));
+      group.map((row) => h("tr", { key: key(row) }, columns.map((column) => cell(column, row)))))));
 }
 
 /**
@@ -124,7 +139,7 @@ export function unitLink(name) {
  */
 export function machineLink({ machineID, hostname }, overview) {
   const name = hostname || overview?.machines?.find(({ id }) => id === machineID)?.hostname;
-  return machineID && h("a.name.host", { href: href("machines", machineID) }, name || machineID.slice(0, 8));
+  return machineID && h("a.name", { href: href("machines", machineID) }, name || machineID.slice(0, 8));
 }
 
 /**

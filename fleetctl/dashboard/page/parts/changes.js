@@ -60,12 +60,19 @@ function confirmChange({ verb, subject, effect, field, words, send }) {
   dialog.showModal();
 }
 
+/**
+ * Only a refusal is sure to have changed nothing.
+ * @param {ApiError} failure
+ * @param {string} [refused]  The words before a refusal.
+ */
+export function failureView({ status, message }, refused = "") {
+  if (status >= 400 && status < 500) return callout("bad", `${refused}${sentence(message)}`);
+  return callout("bad", `${sentence(message)} The outcome is unknown: check it before you try again.`);
+}
+
 /** @param {ApiError | {warnings?: string[]}} outcome */
 function outcomeView(outcome) {
-  if (outcome instanceof ApiError) {
-    const doubt = outcome.status === 0 && " The outcome is unknown: check it before you try again.";
-    return callout("bad", [sentence(outcome.message), doubt]);
-  }
+  if (outcome instanceof ApiError) return failureView(outcome);
   return [
     callout("good", "The cluster has accepted the change. The page shows its progress."),
     outcome.warnings?.map((warning) => callout("warn", warning)),

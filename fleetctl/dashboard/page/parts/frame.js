@@ -36,8 +36,9 @@ export function focusMain() {
  */
 function navigation(route, { overview }) {
   const problems = overview ? overview.causeCount ?? overview.errors + overview.warnings : 0;
+  const current = route.section === "applications" ? "" : route.section; // The overview lists them.
   return h("nav", { "aria-label": "Sections" }, SECTIONS.map(([section, title, picture]) =>
-    h("a", { href: href(section), "aria-current": section === route.section && "page" },
+    h("a", { href: href(section), "aria-current": section === current && "page" },
       icon(picture),
       title,
       section === "" && problems > 0 &&

@@ -137,6 +137,7 @@ export function journalView({ lines, gaps }, nothing) {
   return [
     [...new Set(gaps)].map((gap) => note(`Without ${gap}`)),
     lines.length === 0 ? empty(nothing) :
-      h("div.journal", { tabindex: 0, role: "group", "aria-label": "Journal lines" }, h("div", {}, lines.map(lineView))),
+      h("div.journal", { tabindex: 0, role: "group", "aria-label": "Journal lines" },
+        h("div", { "--source": `${Math.max(...lines.map(({ source }) => source.length))}ch` }, lines.map(lineView))),
   ];
 }

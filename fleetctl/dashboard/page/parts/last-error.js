@@ -23,12 +23,13 @@ function isProgramLine(entry) {
  * @param {Placed & {name: string}} unit
  * @param {boolean} hasExited  Then only the invocation that has failed counts: another one may run by now.
  * @param {AbortSignal} signal
+ * @param {{sinceUsec?: number, untilUsec?: number}} [period]
  * @returns {Promise<string>} "": the program has said nothing.
  */
-export async function readLastError({ name, machineID }, hasExited, signal) {
+export async function readLastError({ name, machineID }, hasExited, signal, period) {
   /** @type {(machineID: string | undefined, search: object) => Promise<NonNullable<JournalPage["entries"]>>} */
   const read = async (machineID, search) => (await post(`journals${queryString({ past: "yes", machineID })}`,
-    { units: [name], lines: SEARCHED_LINES, ...search }, signal)).entries ?? [];
+    { units: [name], lines: SEARCHED_LINES, ...period, ...search }, signal)).entries ?? [];
   const warnings = hasExited ? await read(machineID, { priorities: WARNINGS, fields: "all" }) : [];
   const failure = warnings.filter((entry) => entry.UNIT_RESULT).at(-1);
   const entries = await (failure ?

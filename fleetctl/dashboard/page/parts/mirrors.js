@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The mirrors of sticky units: "fleetctl list-mirrors".
 
+/** @import { Column } from "./basics.js" */
 /** @import { Mirror, Mirrors } from "../types.js" */
 import { ApiError, get } from "../core/api.js";
+import { h } from "../core/dom.js";
 import { duration } from "../core/format.js";
 import { Resource } from "../core/resource.js";
-import { card, command, detail, loaded, machineLink, note, table, unitLink } from "./basics.js";
+import { card, command, detail, loaded, machineLink, note, table, time, unitLink } from "./basics.js";
 
 const ROWS_MAX = 12;
 const PAGE_SIZE = 1000;
@@ -47,20 +49,43 @@ function rank({ state, failover }) {
   return state === "none" ? 2 : Number(state === "ready");
 }
 
-/** @param {Mirrors} page */
-function mirrorTable({ mirrors = [], nextPageToken }) {
+/** @param {Mirror} mirror */
+function backupCell({ backup }) {
+  if (!backup) return "never";
+  const { state, text, lastGood } = backup;
+  return [
+    lastGood ? time(lastGood) : h("span", {}, "never"),
+    state !== "good" && [h("span.tag", { "data-tone": state === "error" ? "bad" : "warn" }, state), detail(text)],
+  ];
+}
+
+/**
+ * @param {Mirrors} page
+ * @param {Column<Mirror>[]} [more]
+ */
+function mirrorTable({ mirrors = [], nextPageToken }, more = []) {
   return [
     table([...mirrors].sort((a, b) => rank(a) - rank(b)).slice(0, ROWS_MAX), ({ unit }) => unit, [
       { title: "Unit", cell: ({ unit }) => unitLink(unit) },
       { title: "Home", class: "tight", cell: ({ home, homeID }) => machineLink({ machineID: homeID, hostname: home }) },
-      { title: "Mirror", cell: copyCell },
+      { title: "Mirror", class: "short", cell: copyCell },
       { title: "If the home is lost", cell: costCell },
+      ...more,
     ]),
     (mirrors.length > ROWS_MAX || nextPageToken) && note("All of them: ", command("fleetctl list-mirrors")),
   ];
 }
 
-/** @param {Resource<Mirrors>} mirrors */
-export function mirrorsCard(mirrors) {
-  return (mirrors.value?.mirrors?.length ?? 0) > 0 && card("Data", loaded(mirrors, mirrorTable));
+/**
+ * @param {Resource<Mirrors>} resource
+ * @param {(unit: string) => boolean} [isShown]
+ */
+export function mirrorsCard(resource, isShown = () => true) {
+  const mirrors = resource.value?.mirrors?.filter(({ unit }) => isShown(unit)) ?? [];
+  return mirrors.length > 0 && card("Data", loaded(resource, (page) => mirrorTable({ ...page, mirrors })));
+}
+
+/** @param {Mirror[]} mirrors  Those of an application's status, which have their backups. */
+export function dataCard(mirrors) {
+  return mirrors.length > 0 && card("Data", mirrorTable({ mirrors }, [{ title: "Last backup", class: "short", cell: backupCell }]));
 }

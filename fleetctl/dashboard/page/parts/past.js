@@ -107,7 +107,7 @@ async function loadChosen(scope, chosen, signal) {
  */
 export function pastOf({ route, redraw }, scopeOf) {
   const chosen = route.params.get("period") ?? "";
-  const scope = [route.section, route.name, route.params.get("applicationID")].join();
+  const scope = [route.section, route.name].join();
   const extent = { lines: LINES_MAX, oldestFirst: route.params.has("first") };
   const shared = { cursor: {}, colours: new Map(), redraw };
   let [period, failure] = [readPeriod(chosen), ""];

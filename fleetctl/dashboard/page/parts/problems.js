@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Problems with one cause are one item.
+// Problems with one cause are one item. An outage begins with its URLs, and has its cause below them.
 
 /** @import { Overview, Problem } from "../types.js" */
 import { ApiError } from "../core/api.js";
@@ -22,27 +22,54 @@ function keyOf({ kind, unit, machineID }) {
   return `${kind} ${unit} ${machineID}`;
 }
 
+/** @param {Problem} problem */
+function causeOf(problem) {
+  return problem.cause ?? keyOf(problem);
+}
+
 /**
- * For each cause, its own problem and those that follow from it.
+ * For each cause, its own problem, the sites that it takes down, and the other problems that follow from it.
  * @param {Problem[]} problems
  */
 function byCause(problems) {
-  return groupBy(problems, (problem) => problem.cause ?? keyOf(problem)).map((group) => {
-    const lead = group.find(({ unit, machineID, cause }) => (templateOf(unit) || machineID) === cause) ?? group[0];
-    return { lead, others: group.filter((problem) => problem !== lead) };
+  return groupBy(problems, causeOf).map((group) => {
+    const rest = group.filter(({ kind }) => kind !== "site-down");
+    const lead = rest.find(({ unit, machineID, cause }) => (templateOf(unit) || machineID) === cause) ?? rest[0] ?? group[0];
+    const sites = group.filter((problem) => problem !== lead && !rest.includes(problem));
+    return { lead, sites, others: rest.filter((problem) => problem !== lead) };
   });
 }
 
-/** @param {Overview} overview */
-function programFaults({ problems }) {
+/**
+ * @param {Problem} a
+ * @param {Problem} b
+ */
+export function isSameProblem(a, b) {
+  return keyOf(a) === keyOf(b);
+}
+
+/**
+ * The chosen problems, and all others with the same causes.
+ * @param {Problem[]} problems
+ * @param {(problem: Problem) => boolean} isChosen
+ */
+export function withSameCauses(problems, isChosen) {
+  return groupBy(problems, causeOf).filter((group) => group.some(isChosen)).flat();
+}
+
+/** @param {Problem[]} problems */
+function programFaults(problems) {
   return byCause(problems).map(({ lead }) => lead).filter(({ kind }) => PROGRAM_FAULTS.includes(kind)).slice(0, LAST_ERRORS_MAX);
 }
 
-/** @returns {Resource<Map<string, string>>} The programs' last errors, by problem. */
-export function lastErrorsResource() {
+/**
+ * @param {(overview: Overview) => Problem[]} shown
+ * @returns {Resource<Map<string, string>>} The programs' last errors, by problem.
+ */
+export function lastErrorsResource(shown) {
   return new Resource(async (signal, overview) => {
     const texts = new Map();
-    for (const problem of programFaults(overview)) {
+    for (const problem of programFaults(shown(overview))) {
       const unit = problem.kind === "rollout-stuck" ?
         overview.rollouts?.find(({ name }) => name === problem.unit)?.failed[0] : { ...problem, name: problem.unit };
       try {
@@ -53,7 +80,7 @@ export function lastErrorsResource() {
       }
     }
     return texts;
-  }, { maxAgeMs: 30000, cause: (overview) => programFaults(overview).map((one) => `${keyOf(one)} ${one.since}`).join() });
+  }, { maxAgeMs: 30000, cause: (overview) => programFaults(shown(overview)).map((one) => `${keyOf(one)} ${one.since}`).join() });
 }
 
 /** @param {Problem} problem */
@@ -72,6 +99,14 @@ function where(problem) {
   return problem.unit && problem.machineID && [" on ", machineLink(problem)];
 }
 
+/** @param {Problem} problem */
+function title(problem) {
+  return h("p", {},
+    h("span.unseen", {}, `${problem.severity}: `),
+    h("span.strong", {}, problemLink(problem)),
+    h("span.muted", {}, where(problem), " · ", time(problem.since)));
+}
+
 /** @param {Problem[]} others */
 function consequences(others) {
   const more = others.length - CONSEQUENCES_SHOWN;
@@ -88,24 +123,18 @@ function consequences(others) {
  * @param {Map<string, string>} [lastErrors]
  */
 export function problemList(problems, lastErrors) {
-  return h("ul.items.problems", {}, byCause(problems).map(({ lead, others }) => {
-    const { severity } = others.find((problem) => problem.severity === "error") ?? lead;
+  return h("ul.items.problems", {}, byCause(problems).map(({ lead, sites, others }) => {
+    const { severity } = [...sites, ...others].find((problem) => problem.severity === "error") ?? lead;
     const tone = toneOf(severity);
     const lastError = lastErrors?.get(keyOf(lead));
     // A rollback helps more than a look at the instance that the release has broken.
     const rollout = others.find(({ kind, unit }) => kind === "rollout-stuck" && unit === lead.cause);
     const { advice } = rollout && PROGRAM_FAULTS.includes(lead.kind) ? rollout : lead;
-    return h("li", { key: lead.cause ?? keyOf(lead), "data-tone": tone },
+    const cause =
+      [title(lead), lastError && h("code.last-error", {}, lastError), detail(lead.reason), affected(lead), consequences(others)];
+    return h("li", { key: causeOf(lead), "data-tone": tone },
       icon(tone),
-      h("div", {},
-        h("p", {},
-          h("span.unseen", {}, `${severity}: `),
-          h("span.strong", {}, problemLink(lead)),
-          h("span.muted", {}, where(lead), " · ", time(lead.since))),
-        lastError && h("code.last-error", {}, lastError),
-        detail(lead.reason),
-        affected(lead),
-        consequences(others)),
+      h("div", {}, sites.map(title), sites.length > 0 ? h("div.cause", {}, cause) : cause),
       advice && command(advice));
   }));
 }

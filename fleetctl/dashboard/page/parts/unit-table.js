@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** @import { Unit } from "../types.js" */
+/** @import { Column } from "./basics.js" */
+/** @import { ApplicationStatus, Unit } from "../types.js" */
 import { h } from "../core/dom.js";
+import { imageName } from "../core/format.js";
 import { href } from "../core/route.js";
 import { applicationLink } from "./applications.js";
 import { detail, machineLink, table, unitLink } from "./basics.js";
 import { badge, squares, toneOf, withError } from "./states.js";
+
+const HOSTS_SHOWN = 3;
 
 /**
  * Each label links to all units that have it.
@@ -21,8 +25,11 @@ export function instanceSummary({ state, instances, wanted, active }) {
     squares(withError(instances, toneOf(state) === "bad")));
 }
 
-/** @param {Unit} unit */
-function nameCell(unit) {
+/**
+ * @param {Unit} unit
+ * @param {string | undefined} description
+ */
+function nameCell(unit, description) {
   const { rollout, reason } = unit;
   return [
     h("span.strong", {}, unitLink(unit.name)),
@@ -30,7 +37,7 @@ function nameCell(unit) {
     unit.image && h("span.tag", {}, "container"),
     unit.job && h("span.tag", {}, "job"),
     rollout && h("span.tag", { key: "rollout", "data-tone": toneOf(rollout.state) }, `rollout ${rollout.state}`),
-    reason ? h("span.detail.reason", { "data-tone": toneOf(unit.state) }, reason) : detail(unit.description ?? unit.image),
+    reason ? h("span.detail.reason", { "data-tone": toneOf(unit.state) }, reason) : detail(description),
   ];
 }
 
@@ -44,14 +51,39 @@ const BY_APPLICATION = {
   title: (/** @type {Unit} */ unit) => applicationLink(unit) || "Other units",
 };
 
+/**
+ * @param {(unit: Unit) => string | undefined} describe
+ * @param {(unit: Unit) => string} place  For a unit without a single machine.
+ * @returns {Column<Unit>[]}
+ */
+function columns(describe, place) {
+  return [
+    { title: "State", class: "tight", cell: (unit) => badge(unit.state) },
+    { title: "Unit", cell: (unit) => nameCell(unit, describe(unit)) },
+    { title: "Active", class: "tight", cell: instanceSummary },
+    { title: "Machine", class: "wide tight", cell: (unit) => machineLink(unit) || h("span.muted", {}, place(unit)) },
+    { title: "Restarts", class: "wide tight number", cell: (unit) => unit.restarts || h("span.muted", {}, "–") },
+  ];
+}
+
 /** @param {Unit[]} units */
 export function unitTable(units) {
-  return table(units, (unit) => unit.name, [
-    { title: "State", class: "tight", cell: (unit) => badge(unit.state) },
-    { title: "Unit", cell: nameCell },
-    { title: "Active", class: "tight", cell: instanceSummary },
-    { title: "Machine", class: "wide tight", cell: (unit) => machineLink(unit) || h("span.muted", {}, whereElse(unit)) },
-    { title: "Restarts", class: "wide tight number", cell: (unit) => unit.restarts || h("span.muted", {}, "–") },
-    { title: "Labels", class: "wide labels", cell: labelTags },
-  ], units.some((unit) => unit.applicationID) ? BY_APPLICATION : undefined);
+  return table(units, (unit) => unit.name,
+    [...columns((unit) => unit.description ?? unit.image, whereElse), { title: "Labels", class: "wide labels", cell: labelTags }],
+    units.some((unit) => unit.applicationID) ? BY_APPLICATION : undefined);
+}
+
+/**
+ * The units of one application, each with the image that it runs.
+ * @param {Unit[]} units
+ * @param {ApplicationStatus["services"]} [services]
+ */
+export function serviceTable(units, services = []) {
+  const serviceOf = (/** @type {Unit} */ { name }) => services.find(({ unit }) => unit === name);
+  const describe = (/** @type {Unit} */ unit) => (serviceOf(unit)?.built ? "built image" : imageName(unit) ?? unit.description);
+  const place = (/** @type {Unit} */ unit) => {
+    const hosts = serviceOf(unit)?.hosts ?? [];
+    return hosts.length > 0 && hosts.length <= HOSTS_SHOWN ? hosts.join(", ") : whereElse(unit);
+  };
+  return table(units, (unit) => unit.name, columns(describe, place));
 }

@@ -67,7 +67,11 @@ export function machineScreen(context) {
     view(overview) {
       const { machines: [machine] = [], units = [], matching } = overview;
       const eventsCard = card("Events", timeline(events), h("a", { href: href("events", "", { machineID }) }, "All events"));
-      if (!machine) return [heading(machineID, { above }), emptyCard("The cluster has no such machine."), eventsCard];
+      if (!machine) {
+        const formerName = events.value?.find(({ hostname }) => hostname)?.hostname;
+        const text = formerName ? "The machine was removed from the cluster." : "The cluster has no such machine.";
+        return [heading(formerName ?? "Unknown machine", { above }), emptyCard(text), eventsCard];
+      }
       const measured = usage.value?.get(machineID);
       return [
         heading(machine.hostname, {

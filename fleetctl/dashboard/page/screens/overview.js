@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The first screen: is all well, and if not, what is wrong?
+// The first screen: do the applications serve, and if not, what is wrong?
 
 /** @import { Child } from "../core/dom.js" */
-/** @import { Machine, Overview, Reboots, Screen, StateCount, Tone } from "../types.js" */
+/** @import { Machine, Overview, Reboots, Release, Screen, StateCount, Tone } from "../types.js" */
 import { get } from "../core/api.js";
 import { h } from "../core/dom.js";
 import { count } from "../core/format.js";
@@ -15,6 +15,7 @@ import { icon } from "../parts/icons.js";
 import { mirrorsCard, mirrorsResource } from "../parts/mirrors.js";
 import { lastErrorsResource, problemList } from "../parts/problems.js";
 import { rebootList, rolloutList } from "../parts/progress.js";
+import { releasesResource } from "../parts/releases.js";
 import { badge, squares, stateBar, toneOf, withError, withoutIdle } from "../parts/states.js";
 import { eventsResource, timeline } from "../parts/timeline.js";
 
@@ -31,6 +32,8 @@ function verdict({ errors, warnings, causeCount, settled, unitCount, problems: l
   const sites = list.filter(({ kind }) => kind === "site-failing");
   const degraded = applications.filter(({ state }) => state === "degraded").length;
   const problems = causeCount ?? errors + warnings;
+  const [outage, ...outages] = list.filter(({ kind }) => kind === "site-down");
+  if (outage) return ["bad", outages.length > 0 ? `${outages.length + 1} sites are down` : outage.summary];
   if (errors > 0) return ["bad", `${count(problems, "problem")} ${problems === 1 ? "needs" : "need"} attention`];
   if (sites.length > 0) return ["bad", `Requests to ${sites.length > 1 ? count(sites.length, "site") : sites[0]?.unit} fail`];
   if (warnings > 0) return ["warn", `No errors, but ${count(problems, "warning")}`];
@@ -96,15 +99,18 @@ function machineItem(machine) {
     machineBadges(machine));
 }
 
-/** @param {Overview} overview */
-function applicationsCard({ applications = [], applicationCount = 0 }) {
+/**
+ * @param {Overview} overview
+ * @param {Release[]} releases
+ */
+function applicationsCard({ applications = [], applicationCount = 0, problems }, releases) {
   const quiet = applications.filter(isQuietAddOn);
   const more = applicationCount - quiet.length - APPLICATIONS_SHOWN;
   // The server sorts by the states of the units, but a URL can degrade an application, too.
   const sorted = applications.filter((one) => !quiet.includes(one)).sort((a, b) =>
     Number(b.state === "degraded") - Number(a.state === "degraded") || Number(Boolean(a.addOn)) - Number(Boolean(b.addOn)));
   return applications.length > 0 && card("Applications", [
-    applicationList(sorted.slice(0, APPLICATIONS_SHOWN)),
+    applicationList(sorted.slice(0, APPLICATIONS_SHOWN), problems, releases),
     more > 0 && note(`${more} more: `, command("fleetctl list-applications")),
     addOnLine(quiet),
   ], h("a", { href: href("units") }, "All units"));
@@ -116,7 +122,7 @@ function applicationsCard({ applications = [], applicationCount = 0 }) {
  */
 function problemsCard({ problems, leftOut }, lastErrors) {
   return problems.length > 0 &&
-    h("section.card", { "aria-label": "Problems" },
+    h("section.card", { key: "Problems", "aria-label": "Problems" },
       problemList(problems, lastErrors),
       leftOut > 0 && note(`${leftOut} more: `, command("fleetctl status")));
 }
@@ -130,22 +136,23 @@ function rebootsCard(reboots) {
 /** @returns {Screen} */
 export function overviewScreen() {
   const events = eventsResource({ last: EVENTS_READ, routine: "no" });
-  const lastErrors = lastErrorsResource();
+  const lastErrors = lastErrorsResource(({ problems }) => problems);
+  const releases = releasesResource({ newest: "yes" });
   const mirrors = mirrorsResource();
   /** @type {Resource<Reboots>} */
   const reboots = new Resource((signal) => get("reboots", {}, signal), { maxAgeMs: 3000 });
   return {
     query: { list: ["problems", "machines"] },
-    resources: () => [events, reboots, lastErrors, mirrors],
+    resources: () => [releases, events, reboots, lastErrors, mirrors],
     view(overview) {
       const { rollouts = [], machines = [] } = overview;
       return [
         headline(overview),
+        applicationsCard(overview, releases.value ?? []),
         problemsCard(overview, lastErrors.value),
         tiles(overview),
         h("div.columns", {},
           h("div", {},
-            applicationsCard(overview),
             rollouts.length > 0 && card("Rollouts", rolloutList(rollouts, (name) =>
               overview.problems.some(({ kind, unit }) => kind === "rollout-stuck" && unit === name))),
             rebootsCard(reboots),

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The journal of a unit, or of one run of a job.
+// The journal of a unit, of an application, or of one run of a job.
 
 /** @import { Child } from "../core/dom.js" */
-/** @import { Context, Tab } from "../types.js" */
+/** @import { Context, Overview, Tab } from "../types.js" */
 import { h } from "../core/dom.js";
 import { fleetctl } from "../core/format.js";
 import { Resource } from "../core/resource.js";
@@ -15,18 +15,19 @@ const LINES_MAX = 1000;
 
 /**
  * @param {Context} context
- * @returns {Tab}
+ * @param {string} name  As Journal takes it.
+ * @param {(overview: Overview) => {name: string}[] | undefined} membersOf  The units that the name stands for at first.
  */
-export function journalTab({ route, redraw }) {
+export function followedJournal({ route, redraw }, name, membersOf) {
   const run = Number(route.params.get("run")) || undefined;
-  const journal = new Journal(route.name, LINES_MAX, {
+  const journal = new Journal(name, LINES_MAX, {
     lines: FIRST_LINES,
     run,
     pattern: route.params.get("grep") ?? "",
     priorities: route.params.get("priority") ? WARNINGS_AND_WORSE : 0,
   });
   journal.showsPodman = Boolean(route.params.get("podman"));
-  const resource = new Resource((signal, { instances }) => journal.read(signal, instances), { maxAgeMs: 0 });
+  const resource = new Resource((signal, overview) => journal.read(signal, membersOf(overview)), { maxAgeMs: 0 });
   /** @type {Child} What the user has paused; a request that is under way must not change it. */
   let paused;
   const lines = () => loaded(resource, () => journalView(journal, "No lines match."));
@@ -36,8 +37,9 @@ export function journalTab({ route, redraw }) {
   };
   return {
     resources: () => (paused ? [] : [resource]),
-    view: () => card(run ? `Output of run ${run}` : "Journal",
-      [paused ?? lines(), note(command(fleetctl("journal", run ? `--run=${run}` : "-f", route.name)))],
+    /** @param {string} argument  The name for fleetctl. */
+    view: (argument) => card(run ? `Output of run ${run}` : "Journal",
+      [paused ?? lines(), note(command(fleetctl("journal", run ? `--run=${run}` : "-f", argument)))],
       h("div.actions", {},
         textFilter(route, "grep", "Regular expression", { whileTyping: false }),
         choiceFilter(route, "priority", "Priority", [["", "All lines"], ["warning", "Warnings and errors"]]),
@@ -45,4 +47,14 @@ export function journalTab({ route, redraw }) {
           choiceFilter(route, "podman", "Podman's events", [["", "Without Podman's events"], ["yes", "With Podman's events"]]),
         h("button.button", { type: "button", onclick: toggle }, paused ? "Follow" : "Pause"))),
   };
+}
+
+/**
+ * @param {Context} context
+ * @returns {Tab}
+ */
+export function journalTab(context) {
+  const { name } = context.route;
+  const { resources, view } = followedJournal(context, name, ({ instances }) => instances);
+  return { resources, view: () => view(name) };
 }

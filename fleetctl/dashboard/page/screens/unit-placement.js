@@ -19,7 +19,7 @@ function explanationView({ name, reason, rollout, machines = [] }) {
     reason && note(h("strong", {}, name), `: ${reason}`),
     rollout && note(rollout),
     table(sorted.slice(0, MACHINES_MAX), (machine) => machine.machineID ?? "", [
-      { title: "Machine", class: "tight", cell: (machine) => machineLink(machine) },
+      { title: "Machine", class: "tight", isSubject: true, cell: (machine) => machineLink(machine) },
       { title: "Fit", cell: (machine) => (machine.wanted ? badge("placed") : machine.reason || h("span.muted", {}, "fits")) },
       { title: "Units", class: "wide tight number", cell: (machine) => machine.units },
       {

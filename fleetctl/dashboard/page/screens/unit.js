@@ -6,7 +6,7 @@ import { h } from "../core/dom.js";
 import { imageName } from "../core/format.js";
 import { href } from "../core/route.js";
 import { applicationLink } from "../parts/applications.js";
-import { card, emptyCard, facts, heading, machineLink, unitLink } from "../parts/basics.js";
+import { card, emptyCard, facts, heading, machineLink, tabs, unitLink } from "../parts/basics.js";
 import { unitChanges } from "../parts/changes.js";
 import { mirrorsCard, mirrorsResource } from "../parts/mirrors.js";
 import { badge } from "../parts/states.js";
@@ -65,8 +65,7 @@ export function unitScreen(context) {
           actions: context.session.allowChanges && unitChanges(unit),
         }),
         unitFacts(unit),
-        h("nav.tabs", { "aria-label": "Parts of the unit" }, TABS.map(({ key, title }) =>
-          h("a", { href: href("units", name, { tab: key }), "aria-current": key === chosen && "true" }, title))),
+        tabs("Parts of the unit", TABS, chosen, (tab) => href("units", name, { tab })),
         tab.view(unit, instances),
         !chosen && mirrorsCard(mirrors),
         !chosen && card("Events", timeline(events), h("a", { href: href("events", "", { unit: name }) }, "All events")),

@@ -3,11 +3,10 @@
 
 /** @import { Context, Overview, Screen } from "../types.js" */
 import { h } from "../core/dom.js";
-import { href, hrefWith, pickParams } from "../core/route.js";
-import { applicationBadge, isQuietAddOn, noticeList, urlList } from "../parts/applications.js";
-import { detail, empty, heading } from "../parts/basics.js";
+import { hrefWith, pickParams } from "../core/route.js";
+import { isQuietAddOn } from "../parts/applications.js";
+import { empty, heading } from "../parts/basics.js";
 import { pager, textFilter } from "../parts/filters.js";
-import { pastOf } from "../parts/past.js";
 import { toneOf } from "../parts/states.js";
 import { unitTable } from "../parts/unit-table.js";
 
@@ -28,27 +27,19 @@ function stateChips(chosen, { unitStates, unitCount }) {
  * @param {Context} context
  * @returns {Screen}
  */
-export function unitsScreen(context) {
-  const { route } = context;
-  const query = pickParams(route, "pattern", "label", "state", "applicationID", "offset");
-  const applicationOf = (/** @type {Overview} */ { applications }) => applications?.find(({ id }) => id === query.applicationID);
-  const past = pastOf(context, (overview) => ({ application: applicationOf(overview) }));
+export function unitsScreen({ route }) {
+  const query = pickParams(route, "pattern", "label", "state", "offset");
   return {
     query: { ...query, list: "units" },
-    resources: (overview) => (applicationOf(overview) ? past.resources(overview) : []),
     view(overview) {
       const { units = [], matching, active, wanted } = overview;
-      const application = applicationOf(overview);
       const quiet = new Set(overview.applications?.filter(isQuietAddOn).map(({ id }) => id));
       const teamFirst = [...units].sort((a, b) =>
         Number(quiet.has(a.applicationID ?? "")) - Number(quiet.has(b.applicationID ?? "")));
       const isFiltered = Object.values(query).some(Boolean);
       return [
-        heading(application?.name ?? "Units", {
-          above: query.applicationID && h("a", { href: href("units") }, "All units"),
-          beside: application && applicationBadge(application),
-          below: [`${active} of ${wanted} instances are active.`,
-            application && [detail(application.reason), urlList(application), noticeList(application)]],
+        heading("Units", {
+          below: `${active} of ${wanted} instances are active.`,
           actions: [
             textFilter(route, "pattern", "Name or pattern"),
             textFilter(route, "label", "Label: app=shop", { whileTyping: false }),
@@ -59,7 +50,6 @@ export function unitsScreen(context) {
           units.length > 0 ? unitTable(teamFirst) :
             empty(isFiltered ? "No unit matches these filters." : "The cluster has no units."),
           pager(route, units.length, matching)),
-        application && past.view(overview),
       ];
     },
   };
