@@ -279,6 +279,7 @@ def serve_dashboard(options: list[str]) -> None:
 
 def take_screenshot() -> None:
     cluster = kept_cluster()
+    showcase.publish(cluster)
     showcase.stage(cluster)
     with Browser() as browser, Dashboard(cluster.build, socket_of(cluster)) as dashboard:
         tab = browser.open(dashboard.link)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import publishing
 from fleet import Cluster
 from lab import wait_until
 
@@ -40,16 +41,36 @@ BAD = {
 }
 
 
+def apply(cluster: Cluster, login: str, commit: str, *words: str, check: bool = True) -> None:
+    cluster.hosts[0].run(["env", f"GITHUB_ACTOR={login}", f"GITHUB_SHA={commit}", "fleetctl", "apply", *words], check=check,
+                         timeout=240)
+
+
+def publish(cluster: Cluster) -> None:
+    """Adds the proxies and a published blog, and gives the shop of stage() a URL."""
+    host = cluster.hosts[0]
+    for one in cluster.hosts:
+        publishing.prepare(one)
+    cluster.ctl(host, "set", "service_network=10.96.0.0/16")
+    cluster.ctl(host, "add", "--now", "publish", f"{DIRECTORY}/publish", timeout=240)
+    for name, unit in (("blog", "blog@"), ("shop", "storefront@")):
+        host.write(f"{DIRECTORY}/{name}/{unit}.service",
+                   service(f"The {name}'s pages", "python3 -m http.server --directory /run/pages ${PORT}", "Replicas=2",
+                           "Announce=http:8080", "DynamicPort=yes", f"Publish=http://{name}.example.com", "UpdateWatchSec=1s",
+                           more="RuntimeDirectory=pages\nRuntimeDirectoryPreserve=yes"))
+    apply(cluster, "carol", "7be04d1", f"{DIRECTORY}/blog")
+
+
 def stage(cluster: Cluster) -> None:
     """Leaves a paused rollout, a failed unit and one without a machine. Some host needs the metadata disk=ssd."""
     host = cluster.hosts[0]
     for name, text in GOOD.items():
         host.write(f"{DIRECTORY}/shop/{name}", text)
-    cluster.ctl(host, "apply", f"{DIRECTORY}/shop", timeout=240)
+    apply(cluster, "ann", "52d9e80", f"{DIRECTORY}/shop")
     host.write(f"{DIRECTORY}/shop/web@.service", web(2))
-    cluster.ctl(host, "apply", "-m", "faster checkout", f"{DIRECTORY}/shop", check=False, timeout=240)
+    apply(cluster, "ann", "c41f7a2", "-m", "faster checkout", f"{DIRECTORY}/shop", check=False)
     for name, text in BAD.items():
         host.write(f"{DIRECTORY}/{name.split('.')[0]}/{name}", text)
-        cluster.ctl(host, "apply", "--no-block", f"{DIRECTORY}/{name.split('.')[0]}")
+        apply(cluster, "bob", "9e3b65c", "--no-block", f"{DIRECTORY}/{name.split('.')[0]}")
     wait_until(lambda: cluster.ctl(host, "events", "--kind=problem.began").stdout, 30, "both problems",
                accept=lambda text: all(name in text for name in BAD))
