@@ -106,12 +106,20 @@ static json_t *units_json(const struct api_request *request, const struct regist
     return units;
 }
 
+/* Names the unit once. The caller owns the text. */
+static char *reason_of(const struct release_outcome *outcome)
+{
+    _cleanup_(freep) char *prefix = xasprintf("%s: ", outcome->unit);
+
+    return xasprintf("%s%s", str_has_prefix(outcome->reason, prefix) ? "" : prefix, outcome->reason);
+}
+
 static void set_verdict(json_t *json, const struct api_request *request,
                         const struct registry_release *release)
 {
     const struct release_outcome outcome = release_judge(api_registry(request), release);
     const bool has_reason = outcome.reason[0] != '\0' && sees_entry(request, release, outcome.unit);
-    _cleanup_(freep) char *reason = has_reason ? xasprintf("%s: %s", outcome.unit, outcome.reason) : NULL;
+    _cleanup_(freep) char *reason = has_reason ? reason_of(&outcome) : NULL;
 
     http_json_set_text_or_empty(json, "verdict", release_verdict_to_string(outcome.verdict));
     http_json_set_text_or_empty(json, "reason", reason ?: "");
