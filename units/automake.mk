@@ -75,6 +75,7 @@ units_libunits_a_SOURCES = \
 	units/publish.c units/publish.h \
 	units/service.c units/service.h \
 	units/slips.c units/slips.h \
+	units/short_name.c units/short_name.h \
 	units/state.c units/state.h \
 	units/systemd_option.c units/systemd_option.h \
 	units/text.c units/text.h \

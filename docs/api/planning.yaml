@@ -29,8 +29,48 @@ paths:
         400: {$ref: Failure, description: "POST /units would refuse the units."}
         404: {$ref: Failure, description: "There is no such machine, or no machine has the metadata."}
 
+  /fleet/v1/survival/{id}:
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: getSurvival
+      summary: Tell whether an application survives the loss of any one machine
+      description: >-
+        It survives if each of its services then runs somewhere without the help of a person. The services that it needs and the
+        proxies of its URLs count, too. The leader makes the plans of loseAny, for one second at most. Since 3.3.0.
+      x-role: viewer
+      x-releaser: true
+      responses:
+        200: {description: "The verdict.", schema: {$ref: Survival}}
+        404: {$ref: Failure, description: "No application has this ID."}
+
 components:
   schemas:
+    Survival:
+      type: object
+      required: [verdict, summary, losses]
+      properties:
+        verdict:
+          type: string
+          enum: [survives, fails, unknown, idle]
+          description: >-
+            With unknown, a service has no machine at present or another scheduler, or the leader has run out of time. With idle, no
+            service is started.
+        summary: {type: string, description: "One line for people."}
+        lossSeconds: {$ref: Count, description: "Only if a loss leads to a failover: the most that one would lose at present."}
+        losses:
+          type: array
+          description: Up to 20 machines whose loss it does not survive, by name.
+          items:
+            type: object
+            required: [machineID, name, unit, cause, reason]
+            properties:
+              machineID: {type: string}
+              name: {type: string}
+              unit: {type: string, description: "The unit that is the cause, or empty."}
+              cause: {type: string, enum: [only-host, no-mirror, mirror, majority, brake, only-copy, room, rules, lease, missing]}
+              reason: {type: string}
+
     Plan:
       type: object
       required: [version, ok, lost, drained, units, moves, unplaced, waiting, queued, finishing, unknown, down, counts, fullest, voters,

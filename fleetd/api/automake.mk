@@ -88,6 +88,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/plan/plan.c \
 	fleetd/api/plan/question.c fleetd/api/plan/question.h \
 	fleetd/api/plan/report.c fleetd/api/plan/report.h \
+	fleetd/api/plan/survival.c \
 	fleetd/api/queries/ask.c fleetd/api/queries/ask.h \
 	fleetd/api/queries/fan_out.c fleetd/api/queries/fan_out.h \
 	fleetd/api/queries/followed_units.c fleetd/api/queries/followed_units.h \

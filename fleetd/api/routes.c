@@ -198,6 +198,8 @@ static const struct route routes[] = {
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rebalance_post, NULL, SCOPE_NONE}}},
     {"plan", COLLECTION,
      .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_plan_begin, api_plan_start, SCOPE_NONE}}},
+    {"survival", ITEM,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_survival_get, SCOPE_HANDLER}}},
     {"usage", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_usage_get, SCOPE_NONE}},
      .grant = GRANT_METRICS},
     {"cluster", COLLECTION,

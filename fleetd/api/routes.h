@@ -139,6 +139,7 @@ api_begin api_placements_post;
 /* plan/plan.c */
 api_begin api_plan_begin;
 api_step api_plan_start;
+api_step api_survival_get;
 
 /* rebalance.c */
 api_step api_rebalance_get;

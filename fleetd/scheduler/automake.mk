@@ -172,6 +172,8 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/scenarios/outcome.c fleetd/scheduler/scenarios/outcome.h \
 	fleetd/scheduler/scenarios/prospects.c fleetd/scheduler/scenarios/prospects.h \
 	fleetd/scheduler/scenarios/scenario.c fleetd/scheduler/scenarios/scenario.h \
+	fleetd/scheduler/scenarios/site_parts.c fleetd/scheduler/scenarios/site_parts.h \
+	fleetd/scheduler/scenarios/survival.c fleetd/scheduler/scenarios/survival.h \
 	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
 	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \
 	fleetd/scheduler/state.c fleetd/scheduler/state.h \

@@ -60,7 +60,8 @@ api POST /fleet/v1/urls '{"units": ["db.service"]}'
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
 api GET /fleet/v1/viewer-streams && upgrade /fleet/v1/viewer-streams '{"service": "charts", "port": 9000}'
 for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done
-api GET /fleet/v1/applications/$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
+id=$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
+api GET /fleet/v1/applications/$id && api GET /fleet/v1/survival/$id
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
 for path in metrics metrics/units healthz readyz; do api GET /$path; done
 api GET /fleet/v1/openapi.json | cmp - openapi.json

@@ -14,16 +14,6 @@
 #include "fleetd/http/json.h"
 #include "raftstore/registry/applications.h"
 
-static bool sees_application(const struct api_request *request, const char *id)
-{
-    const struct registry_unit *unit;
-
-    REGISTRY_FOREACH (unit, api_registry(request), INDEX_SET, id)
-        if (api_sees(request, unit->name))
-            return registry_application_directory(api_registry(request), id) != NULL;
-    return false;
-}
-
 static json_t *seen_units(const struct api_request *request, const struct strlist *names)
 {
     json_t *list = json_array();
@@ -80,7 +70,7 @@ int api_applications_list(struct api_request *request, struct err *err)
     for (size_t i = 0; i < ids.count; i++) {
         const char *id = ids.items[i], *directory = registry_application_directory(registry, id);
 
-        if (sees_application(request, id) &&
+        if (api_sees_application(request, id) &&
             (name[0] == '\0' || streq(name, application_name(directory)) || streq(name, id)))
             strlist_take(&keys, xasprintf("%s %s", application_name(directory), id));
     }
@@ -99,7 +89,7 @@ int api_application_get(struct api_request *request, struct err *err)
     _cleanup_(dependents_search_done) struct dependents_search search = {.registry = registry};
     json_t *json;
 
-    if (!sees_application(request, id))
+    if (!api_sees_application(request, id))
         return err_set(err, -ENOENT, "no application has this ID");
     registry_application_add_units(registry, id, &units);
     registry_application_add_triggered(registry, id, &triggered);

@@ -62,11 +62,9 @@ static void api_plan_free(void *data)
 static json_t *try_scenario(const struct api_plan *plan, const struct scenario *scenario,
                             json_t *(*write)(const struct plan_report *report))
 {
-    _cleanup_(scenario_outcome_freep) struct scenario_outcome *outcome = NULL;
-    struct scenario tried = *scenario;
+    _cleanup_(scenario_outcome_freep) struct scenario_outcome *outcome =
+        plan_try_scenario(plan->request, &plan->voters, scenario);
 
-    tried.loses_leader = name_set_has(&scenario->lost, plan->voters.leader);
-    outcome = scheduler_try_scenario(api_scheduler(plan->request), &tried);
     return outcome != NULL
                ? write(&(struct plan_report){scenario, outcome, &plan->voters, &plan->measurement})
                : NULL;

@@ -49,21 +49,32 @@ void plan_voters_read(const struct api_request *request, struct plan_voters *ret
     }
 }
 
-static size_t remaining_voters(const struct plan_report *report)
+static size_t remaining_voters(const struct plan_voters *voters, const struct name_set *lost)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < report->voters->count; i++)
-        count += report->voters->items[i].is_up &&
-                 !name_set_has(&report->scenario->lost, report->voters->items[i].machine_id);
+    for (size_t i = 0; i < voters->count; i++)
+        count += voters->items[i].is_up && !name_set_has(lost, voters->items[i].machine_id);
     return count;
 }
 
-/* This leader has a majority as long as nothing is lost. */
+bool plan_voters_keep_majority(const struct plan_voters *voters, const struct name_set *lost)
+{
+    return name_set_count(lost) == 0 || 2 * remaining_voters(voters, lost) > voters->count;
+}
+
+struct scenario_outcome *plan_try_scenario(const struct api_request *request,
+                                           const struct plan_voters *voters, const struct scenario *scenario)
+{
+    struct scenario tried = *scenario;
+
+    tried.loses_leader = name_set_has(&scenario->lost, voters->leader);
+    return scheduler_try_scenario(api_scheduler(request), &tried);
+}
+
 static bool has_majority(const struct plan_report *report)
 {
-    return name_set_count(&report->scenario->lost) == 0 ||
-           2 * remaining_voters(report) > report->voters->count;
+    return plan_voters_keep_majority(report->voters, &report->scenario->lost);
 }
 
 static bool brake_holds_units(const struct scenario_outcome *outcome)
@@ -90,7 +101,7 @@ static bool fails_over(const struct prospect *prospect)
     return prospect->kind == PROSPECT_MOVES && prospect->needs_mirror;
 }
 
-static void set_loss(json_t *json, uint64_t loss_ms)
+void plan_report_set_loss(json_t *json, uint64_t loss_ms)
 {
     if (loss_ms != MOVE_LOSS_UNKNOWN)
         http_json_set_count(json, "lossSeconds", (loss_ms + 999) / 1000);
@@ -112,7 +123,7 @@ static void add_entry(json_t *list, const struct prospect *prospect, size_t *siz
     http_json_set_text(entry, "leftBehind", prospect->left_behind);
     http_json_set_if_true(entry, "failover", fails_over(prospect));
     if (fails_over(prospect))
-        set_loss(entry, prospect->loss_ms);
+        plan_report_set_loss(entry, prospect->loss_ms);
     json_array_append_new(list, entry);
 }
 
@@ -173,12 +184,13 @@ static json_t *ids_json(const struct name_set *ids)
 
 json_t *plan_report_full(const struct plan_report *report)
 {
-    json_t *json = json_pack(
-        "{s:b, s:o, s:o, s:o, s:{s:i, s:i, s:b}, s:b, s:o}", "ok", is_ok(report), "lost",
-        ids_json(&report->scenario->lost), "drained", ids_json(&report->scenario->drained), "fullest",
-        fullest_json(report->outcome), "voters", "count", (int)report->voters->count, "remaining",
-        (int)remaining_voters(report), "majority", has_majority(report), "brake", report->outcome->brakes,
-        "unreserved", measurement_judge(report->measurement, report->outcome));
+    json_t *json =
+        json_pack("{s:b, s:o, s:o, s:o, s:{s:i, s:i, s:b}, s:b, s:o}", "ok", is_ok(report), "lost",
+                  ids_json(&report->scenario->lost), "drained", ids_json(&report->scenario->drained),
+                  "fullest", fullest_json(report->outcome), "voters", "count", (int)report->voters->count,
+                  "remaining", (int)remaining_voters(report->voters, &report->scenario->lost), "majority",
+                  has_majority(report), "brake", report->outcome->brakes, "unreserved",
+                  measurement_judge(report->measurement, report->outcome));
 
     add_lists(json, report->outcome);
     return json;
@@ -208,7 +220,7 @@ static void add_failovers(json_t *json, const struct scenario_outcome *outcome)
         }
     http_json_set_nonzero(json, "failovers", count);
     if (count > 0)
-        set_loss(json, loss_ms);
+        plan_report_set_loss(json, loss_ms);
 }
 
 json_t *plan_report_brief(const struct plan_report *report)

@@ -15,6 +15,16 @@ struct plan_voters {
 
 void plan_voters_read(const struct api_request *request, struct plan_voters *ret);
 
+/* This leader has a majority as long as nothing is lost. 'lost' has ids. */
+bool plan_voters_keep_majority(const struct plan_voters *voters, const struct name_set *lost);
+
+/* Like scheduler_try_scenario(), but finds out itself whether the leader is lost. */
+struct scenario_outcome *plan_try_scenario(const struct api_request *request,
+                                           const struct plan_voters *voters, const struct scenario *scenario);
+
+/* Sets "lossSeconds", unless the loss is MOVE_LOSS_UNKNOWN. */
+void plan_report_set_loss(json_t *json, uint64_t loss_ms);
+
 struct plan_report {
     const struct scenario *scenario;
     const struct scenario_outcome *outcome;

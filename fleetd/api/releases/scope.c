@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/applications.h"
 #include "units/name.h"
 
 bool api_is_releaser(const struct api_request *request)
@@ -33,6 +34,16 @@ bool api_sees(const struct api_request *request, const char *name)
     return unit != NULL &&
            strlist_has(&api_wanted_requirements(registry_history_owner(registry, unit))->released_by,
                        request->caller.name);
+}
+
+bool api_sees_application(const struct api_request *request, const char *id)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_SET, id)
+        if (api_sees(request, unit->name))
+            return registry_application_directory(api_registry(request), id) != NULL;
+    return false;
 }
 
 int api_check_seen(const struct api_request *request, const char *name, struct err *err)

@@ -14,6 +14,9 @@ const struct requirements *api_wanted_requirements(const struct registry_unit *u
 /* Whether the caller may know of this unit. An instance that does not exist counts like its template. */
 bool api_sees(const struct api_request *request, const char *name);
 
+/* Whether an application has this ID, and the caller may know of one of its units. */
+bool api_sees_application(const struct api_request *request, const char *id);
+
 /* Fails with -ENOENT unless api_sees(). */
 int api_check_seen(const struct api_request *request, const char *name, struct err *err);
 

@@ -26,6 +26,8 @@ void scenario_outcome_free(struct scenario_outcome *outcome)
         free(outcome->prospects[i].unit);
         free(outcome->prospects[i].reason);
         free(outcome->prospects[i].left_behind);
+        free(outcome->prospects[i].data_unit);
+        free(outcome->prospects[i].no_failover);
     }
     for (size_t i = 0; i < outcome->outage_count; i++) {
         free(outcome->outages[i].unit);

@@ -37,6 +37,9 @@ struct prospect {
     char from[MACHINE_ID_SIZE], to[MACHINE_ID_SIZE]; /* "": none. */
     char *reason;
     char *left_behind; /* From left_behind_describe(), or NULL. */
+    char *
+        data_unit; /* If its home is lost or drained: the unit with the data that binds it. Otherwise NULL. */
+    char *no_failover; /* Why that unit would not fail over to its mirror. NULL: it would, or it has none. */
     bool is_on_lost;   /* 'from' is one of the scenario's lost machines. */
     bool reserves_memory;
     bool needs_mirror;     /* Its home is lost, so it can go only to its mirror. */

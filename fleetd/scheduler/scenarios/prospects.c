@@ -100,13 +100,20 @@ static void add_move(struct search *search, const struct plan_unit *unit, const 
     plan_room(search->drain.plan, change->to, &move->room);
 }
 
+static const struct registry_home *binding_home(const struct scheduler *scheduler,
+                                                const struct registry_unit *unit)
+{
+    /* An empty home, and that of data which the unit has run apart from, bind only after a loss. */
+    const struct registry_home *after_loss = registry_recorded_home(scheduler->registry, unit->name)
+                                                 ?: registry_data_of(scheduler->registry, unit).home;
+
+    return scheduler_binding(scheduler, unit) ?: after_loss;
+}
+
 static char *sticky_text(const struct scheduler *scheduler, const struct plan_unit *unit)
 {
     const struct registry_unit *stored = registry_unit(scheduler->registry, unit->name);
-    /* An empty home, and that of data which the unit has run apart from, bind only after a loss. */
-    const struct registry_home *after_loss = registry_recorded_home(scheduler->registry, unit->name)
-                                                 ?: registry_data_of(scheduler->registry, stored).home;
-    const struct registry_home *home = scheduler_binding(scheduler, stored) ?: after_loss;
+    const struct registry_home *home = binding_home(scheduler, stored);
     const char *name = registry_home_name(scheduler->registry, home),
                *more = registry_mirror_of(scheduler->registry, home->unit) != NULL
                            ? "; drain --with-state moves it to its mirror"
@@ -145,8 +152,10 @@ static void add_failover(struct search *search, const struct plan_unit *unit, en
                         ? xasprintf("it waits for %s, or for a person (fleetctl move %s --mirror): %s", home,
                                     move_unit(failover->mirror), outlook->why.text)
                         : xasprintf("it waits for %s: %s", home, outlook->why.text));
+        added->no_failover = xstrdup(outlook->why.text);
     }
     added->needs_mirror = true;
+    added->data_unit = xstrdup(move_unit(failover->mirror));
 }
 
 /* The unit stays with a home that is lost or drained. */
@@ -158,9 +167,13 @@ static void add_sticky(struct search *search, const struct plan_unit *unit, enum
         is_drained(search, unit->target)
             ? replication_after_drain(scheduler, scheduler->registry, stored, &search->gone)
             : replication_without(scheduler, scheduler->registry, stored, &search->scenario->lost);
+    struct prospect *added =
+        add(search, unit, rest.is_available ? PROSPECT_REPLICATED : kind, OBSTACLE_STICKY,
+            rest.count > 0 ? replication_describe(rest) : sticky_text(scheduler, unit));
 
-    add(search, unit, rest.is_available ? PROSPECT_REPLICATED : kind, OBSTACLE_STICKY,
-        rest.count > 0 ? replication_describe(rest) : sticky_text(scheduler, unit));
+    added->data_unit = xstrdup(rest.count > 0 ? unit->name : binding_home(scheduler, stored)->unit);
+    if (rest.count > 0)
+        added->no_failover = xstrdup(added->reason);
 }
 
 /* The trial gives the unit no machine, or leaves it on a lost one. 'kind' is that of a unit that needs one.

@@ -216,6 +216,7 @@ static const struct {
     {"GET", "cluster-metrics", false, VIEWER},
     {"GET", "level", false, VIEWER},
     {"POST", "plan", false, VIEWER},
+    {"GET", "survival", true, VIEWER},
     {"GET", "rebalance", false, VIEWER},
     {"POST", "rebalance", false, OPERATE},
     {"GET", "reboots", false, VIEWER},

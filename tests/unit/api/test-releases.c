@@ -620,6 +620,7 @@ static const struct {
     {"GET", "state", true, NULL},
     {"GET", "status", true, NULL},
     {"POST", "statuses", false, "{\"units\":[\"%s\"]}"},
+    {"GET", "survival", true, NULL},
     {"GET", "units", false, NULL},
     {"GET", "units", true, NULL},
     {"POST", "urls", false, "{\"units\":[\"%s\"]}"},
@@ -655,7 +656,8 @@ static unsigned try_route(struct world *world, const struct api_route *route, co
 static void check_allowed(struct world *world, const struct api_route *route, const char *body)
 {
     static const char *const queries[] = {"", "?revision=1&past=yes&lost=yes", "?stale=yes"};
-    const bool is_application = streq(route->resource, "applications") || streq(route->resource, "rollbacks");
+    const bool is_application = streq(route->resource, "applications") ||
+                                streq(route->resource, "rollbacks") || streq(route->resource, "survival");
     char own[REGISTRY_SET_KEY_SIZE], other[REGISTRY_SET_KEY_SIZE];
     _cleanup_(freep) char *missing = NULL;
 

@@ -44,6 +44,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-shutdown \
 	tests/unit/scheduler/test-silence \
 	tests/unit/scheduler/test-status \
+	tests/unit/scheduler/test-survival \
 	tests/unit/scheduler/test-templates \
 	tests/unit/scheduler/test-ties \
 	tests/unit/scheduler/test-timers \
