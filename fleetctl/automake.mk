@@ -31,6 +31,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/guards/writers.c \
 	fleetctl/compose/keep.c fleetctl/compose/keep.h \
 	fleetctl/compose/notation.c fleetctl/compose/notation.h \
+	fleetctl/compose/notes.c fleetctl/compose/notes.h \
 	fleetctl/compose/places.c fleetctl/compose/places.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
@@ -171,6 +172,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/job_run.c fleetctl/output/job_run.h \
 	fleetctl/output/journal_line.c fleetctl/output/journal_line.h \
 	fleetctl/output/listing.c fleetctl/output/listing.h \
+	fleetctl/output/live_lines.c fleetctl/output/live_lines.h \
 	fleetctl/output/output.c fleetctl/output/output.h \
 	fleetctl/output/table_fit.c fleetctl/output/table_fit.h \
 	fleetctl/output/terminal.c fleetctl/output/terminal.h \
@@ -189,6 +191,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/overview/unfit.c fleetctl/overview/unfit.h \
 	fleetctl/plan/plan.c fleetctl/plan/plan.h \
 	fleetctl/plan/print.c fleetctl/plan/print.h \
+	fleetctl/plan/survival.c fleetctl/plan/survival.h \
 	fleetctl/reboots/follow.c fleetctl/reboots/follow.h \
 	fleetctl/reboots/list.c \
 	fleetctl/reboots/reboot.c \
@@ -197,6 +200,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/releases/record.c fleetctl/releases/record.h \
 	fleetctl/releases/rollback.c \
 	fleetctl/releases/statement.c fleetctl/releases/statement.h \
+	fleetctl/releases/summary.c fleetctl/releases/summary.h \
 	fleetctl/releases/undo.c fleetctl/releases/undo.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
@@ -266,6 +270,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/top_table.c fleetctl/verbs/top_table.h \
 	fleetctl/verbs/verify.c \
 	fleetctl/verbs/version.c \
+	fleetctl/wait/board.c fleetctl/wait/board.h \
 	fleetctl/wait/delivery.c fleetctl/wait/delivery.h \
 	fleetctl/wait/failed_run.c fleetctl/wait/failed_run.h \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
@@ -275,6 +280,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/results.c fleetctl/wait/results.h \
 	fleetctl/wait/retry.c fleetctl/wait/retry.h \
 	fleetctl/wait/rollout.c fleetctl/wait/rollout.h \
+	fleetctl/wait/rollout_words.c fleetctl/wait/rollout_words.h \
+	fleetctl/wait/rows.c fleetctl/wait/rows.h \
 	fleetctl/wait/start_watch.c fleetctl/wait/start_watch.h \
 	fleetctl/wait/unit_outcome.c fleetctl/wait/unit_outcome.h \
 	fleetctl/wait/unit_report.c fleetctl/wait/unit_report.h \

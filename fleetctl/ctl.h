@@ -36,6 +36,7 @@ struct ctl {
     struct read_meter read_meter;
     struct builds *builds;   /* See builds/builds.h. */
     json_t *results;         /* See wait/results.h; NULL: the verb has no use for them. */
+    struct board *board;     /* See wait/board.h; NULL: the command is not waiting for its goals. */
     json_t *urls_before;     /* URL -> its probe before the change (wait/url_probe.h); NULL: not known. */
     uint64_t wait_begin_ms;  /* --deadline counts from then; 0: from the beginning of each wait. */
     struct strlist uploaded; /* The SHA-256 of each large file that the file store has lacked. */

@@ -321,6 +321,8 @@ components:
                 name: {type: string}
                 machineID: {type: string, description: "Empty unless the unit is global."}
                 keepsOlder: {type: boolean, description: "It has not started this revision, and still runs an older one."}
+          takenAlong: {type: boolean, description: "It was rolled back only because another unit was. Since 3.3.0."}
+          automatic: {type: boolean, description: "It is a rollback that the leader has begun. Since 3.3.0."}
           healthy: {type: boolean, description: "All instances were healthy with this revision."}
           user: {type: string}
           message: {type: string}

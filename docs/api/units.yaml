@@ -498,6 +498,8 @@ components:
         absentData: {$ref: Strings, description: "The names in expectedData that no home has, and of which no machine that responds has data."}
         taken: {type: boolean, description: "The request takes the unit from another application. A warning names both."}
         directory: {type: string, description: "With apply and without folder, if the unit changes: the directory of its application."}
+        application: {type: string, description: "With apply, unless it is a dry run: the ID of the unit's application. Since 3.3.0."}
+        applicationName: {type: string}
         releaseNumber: {$ref: Count, description: "With apply: the release of its application that has changed or added the unit."}
         pausedRevision: {$ref: Count, description: "With restart and allAtOnce: the revision whose rollout stays paused."}
         action:

@@ -3,8 +3,10 @@
 
 #include "fleetctl/changes/apply_outcome.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/results.h"
@@ -104,25 +106,44 @@ int apply_outcome_print_plan(const struct ctl *ctl, const struct apply_request *
     return good ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
 
+/* Prints "Unit NAME is STATE", or makes the unit's row of that. */
+static void __attribute__((format(printf, 3, 4)))
+print_state(struct goals *goals, const char *name, const char *format, ...)
+{
+    _cleanup_(freep) char *state = NULL;
+    va_list ap;
+
+    va_start(ap, format);
+    state = xvasprintf(format, ap);
+    va_end(ap);
+    board_print_result(&goals->board, name, state, "Unit %s is %s", name, state);
+}
+
 /* The unit is loaded, and 'apply' leaves it so. */
-static void print_loaded(const struct apply_files *files, const char *name, bool unchanged)
+static void print_loaded(struct goals *goals, const struct apply_files *files, const char *name,
+                         bool unchanged)
 {
     const struct apply_file *file = apply_files_find(files, name);
     const char *trigger = file != NULL ? file->start.starter : NULL;
 
     if (trigger != NULL)
-        print_line("Unit %s is %s: %s starts it", name, unchanged ? "unchanged" : "stored but not started",
-                   trigger);
+        print_state(goals, name, "%s: %s starts it", unchanged ? "unchanged" : "stored but not started",
+                    trigger);
+    else if (unchanged)
+        print_state(goals, name, "unchanged and stays stopped (to start it: fleetctl start)");
     else
-        print_line("Unit %s is %s", name,
-                   unchanged ? "unchanged and stays stopped (to start it: fleetctl start)"
-                             : "stored but not started");
+        print_state(goals, name, "stored but not started");
 }
 
-static bool print_unchanged(const struct ctl *ctl, const json_t *unit)
+static bool print_unchanged(struct goals *goals, const json_t *unit)
 {
-    print_line("Unit %s is unchanged", ctl_api_text(unit, "name"));
-    return print_trouble(ctl, unit);
+    const char *name = ctl_api_text(unit, "name");
+
+    print_state(goals, name, "unchanged");
+    if (print_trouble(goals->ctl, unit))
+        return true;
+    board_settle(&goals->board, name, ROW_FAILED, "unchanged, and does not run");
+    return false;
 }
 
 /* Says whether the result that follows is that of a new attempt, or of an earlier one. */
@@ -175,6 +196,8 @@ int apply_outcome_sort(struct goals *goals, const struct apply_files *files, con
             goals_add(goals, GOAL_DESTROYED, name);
             continue;
         }
+        summaries_add(&goals->summaries, ctl_api_text(unit, "application"),
+                      ctl_api_text(unit, "applicationName"), ctl_api_number(unit, "releaseNumber"));
         print_additions(files, unit);
         print_replicas(unit);
         print_attempt(unit);
@@ -183,16 +206,16 @@ int apply_outcome_sort(struct goals *goals, const struct apply_files *files, con
         if (json_object_get(unit, "revision") != NULL)
             goals_add_rollout(goals, name, ctl_api_number(unit, "revision"));
         else if (streq(action, "unchanged") && json_object_get(unit, "restartedBy") != NULL)
-            print_line("Unit %s is restarted together with %s", name, ctl_api_text(unit, "restartedBy"));
+            print_state(goals, name, "restarted together with %s", ctl_api_text(unit, "restartedBy"));
         else if (streq(state, "loaded"))
-            print_loaded(files, name, streq(action, "unchanged"));
+            print_loaded(goals, files, name, streq(action, "unchanged"));
         else if (streq(action, "unchanged") && json_object_get(unit, "waitsForNeeds") == NULL &&
                  !(streq(state, "launched") && got_its_files(ctl, files, name)))
-            good = print_unchanged(ctl, unit) && good;
+            good = print_unchanged(goals, unit) && good;
         else if (streq(state, "launched") || apply_outcome_is_repeated_job(files, unit))
             goals_add(goals, GOAL_STARTED, name);
         else
-            print_line("Unit %s is stored", name);
+            print_state(goals, name, "stored");
     }
     JSON_FOREACH (unit, replies)
         if (ctl->options.no_block && json_object_get(unit, "revision") != NULL)

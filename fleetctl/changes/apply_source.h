@@ -70,9 +70,10 @@ struct apply_source_type {
 struct apply_source {
     const struct apply_source_type *type;
     struct ctl *ctl;
-    bool is_refused;    /* It has reported an error that the user has not overruled. */
-    bool is_incomplete; /* A request of its comparison has failed. */
-    json_t *notes;      /* The member "notes" of the JSON output; NULL: the source has none. */
+    bool wants_new_notes; /* Set by the caller: notes that an earlier change had are left out. */
+    bool is_refused;      /* It has reported an error that the user has not overruled. */
+    bool is_incomplete;   /* A request of its comparison has failed. */
+    json_t *notes;        /* The member "notes" of the JSON output; NULL: the source has none. */
 };
 
 void apply_source_free(struct apply_source *source);

@@ -4,6 +4,7 @@
 #include "fleetctl/compose/keep.h"
 
 #include "fleetctl/builds/builds.h"
+#include "fleetctl/compose/notes.h"
 #include "fleetctl/compose/programs.h"
 #include "fleetctl/convert/secrets.h"
 #include "fleetctl/output/output.h"
@@ -32,6 +33,7 @@ static void add_record(struct compose *c, struct compose_unit *unit)
             if (!strlist_has(&unit->draft->lacking, option->value)) /* It may be a build argument. */
                 record_add(unit->file, RECORD_GIVEN, option->value);
     record_image(c, unit);
+    compose_notes_record(c, unit->file);
     NAME_SET_FOREACH (target, &unit->draft->implied)
         record_add(unit->file, RECORD_IMPLIED, target->name);
     NAME_SET_FOREACH (path, &c->project.merged)

@@ -15,6 +15,7 @@
 #include "fleetctl/compose/credentials.h"
 #include "fleetctl/compose/guards/guards.h"
 #include "fleetctl/compose/notation.h"
+#include "fleetctl/compose/notes.h"
 #include "fleetctl/compose/places.h"
 #include "fleetctl/compose/survey.h"
 #include "fleetctl/compose/trial.h"
@@ -112,10 +113,7 @@ static bool convert(struct compose *c, const char *path)
         print_error("Error: %s", placeholders_show(p, p->error));
         return false;
     }
-    NAME_SET_FOREACH (remark, &p->remarks)
-        print_error("%s", placeholders_show(p, remark->name));
-    NAME_SET_FOREACH (warning, &p->warnings)
-        print_warning("%s", placeholders_show(p, warning->name));
+    compose_notes_print(c);
     NAME_SET_FOREACH (blocker, &p->blockers)
         print_error("Error: %s", placeholders_show(p, blocker->name));
     NAME_MAP_FOREACH (struct draft, d, &p->services)

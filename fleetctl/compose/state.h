@@ -20,6 +20,7 @@ struct compose {
     const char *real_path, *marks; /* Of the Compose file, and of its repository. */
     const char *place;             /* The file, as checkout_directory_name() names it. */
     const char *suffix; /* "/PROJECT" or "/PROJECT/PREVIEW": the rest of the application's directory. */
+    const char *notes;  /* The value of RECORD_NOTES; NULL: it needs none. */
     struct edit edit;
     json_t *credentials;              /* The cache of compose_stored_credentials(). */
     struct name_set missing, changed; /* The credentials that are to be set. */

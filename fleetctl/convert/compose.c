@@ -210,6 +210,7 @@ void compose_done(struct project *p)
 {
     name_set_done(&p->remarks);
     name_set_done(&p->warnings);
+    name_set_done(&p->omissions);
     name_set_done(&p->unset);
     name_set_done(&p->defaulted);
     name_set_done(&p->blockers);

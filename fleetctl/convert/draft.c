@@ -68,9 +68,9 @@ static const char *place_note(struct project *p, struct position at, const char 
 static void tell(struct project *p, enum note_kind kind, struct position at, const char *service,
                  const char *text)
 {
-    struct name_set *notes = kind == NOTE_BLOCKER   ? &p->blockers
-                             : kind == NOTE_WARNING ? &p->warnings
-                                                    : &p->remarks;
+    struct name_set *notes = kind == NOTE_BLOCKER  ? &p->blockers
+                             : kind == NOTE_REMARK ? &p->remarks
+                                                   : &p->warnings;
     struct noted_line *line =
         NAME_MAP_ENSURE(&p->noted_lines, project_text(p, "%d %s %s", (int)kind, project_where(p, at), text),
                         struct noted_line);
@@ -83,6 +83,8 @@ static void tell(struct project *p, enum note_kind kind, struct position at, con
     }
     line->text = place_note(p, at, service, text);
     name_set_add(notes, line->text);
+    if (kind == NOTE_OMISSION)
+        name_set_add(&p->omissions, line->text);
 }
 
 void draft_add_note(struct draft *d, enum note_kind kind, struct position at, const char *text)

@@ -14,6 +14,7 @@ enum note_kind {
     NOTE_COMMENT, /* A difference that needs nothing from the user. It is only in the file. */
     NOTE_REMARK,  /* The same, but it is printed, too. */
     NOTE_WARNING,
+    NOTE_OMISSION, /* A warning that a key has no effect, or a repair is lacking. Each "apply" repeats it. */
     NOTE_BLOCKER,
 };
 

@@ -159,7 +159,7 @@ static void note_logging(struct draft *d)
 
     if (driver[0] != '\0' && !matches_any(driver, "json-file local journald"))
         draft_note(
-            d, NOTE_WARNING, logging->at,
+            d, NOTE_OMISSION, logging->at,
             "logging has no equivalent: the output goes to the journal; read it with fleetctl journal");
     node_clear(logging);
 }
@@ -314,33 +314,33 @@ static const struct {
     {"x-* *.x-* version name include extends ports.name ports.app_protocol volumes.consistency "
      "*.create_host_path "
      "secrets.*.external secrets.*.name configs.*.external configs.*.name",
-     NOTE_WARNING, NULL},
+     NOTE_OMISSION, NULL},
     {"attach", NOTE_COMMENT, "the output goes to the journal; read it with fleetctl journal"},
     {"pull_policy pull_refresh_after", NOTE_COMMENT, "update images with fleetctl apply --pull"},
     {"networks.*.ipv?_address", NOTE_COMMENT, "connect to the service by its name"},
     {"networks networks.*", NOTE_COMMENT, NULL}, /* links_read() notes the differences. */
     {"external_links", NOTE_BLOCKER, "announce the other service, and add `Needs=SERVICE:ALIAS`"},
-    {"ports.mode deploy.endpoint_mode", NOTE_WARNING,
+    {"ports.mode deploy.endpoint_mode", NOTE_OMISSION,
      "a port is published on the unit's machine; for all machines, run a proxy with `Global=yes`"},
     {"depends_on.*.restart", NOTE_COMMENT, "run fleetctl restart after an update of that service"},
     {"healthcheck.start_interval", NOTE_COMMENT, "use HealthStartupCmd= and HealthStartupInterval="},
-    {"deploy.placement", NOTE_WARNING, "use `MachineMetadata=`, `MaxPer=` or `SpreadBy=`"},
-    {"deploy.update_config deploy.rollback_config", NOTE_WARNING,
+    {"deploy.placement", NOTE_OMISSION, "use `MachineMetadata=`, `MaxPer=` or `SpreadBy=`"},
+    {"deploy.update_config deploy.rollback_config", NOTE_OMISSION,
      "use `UpdateParallel=`, `UpdateOrder=` and `UpdateOnFailure=`"},
-    {"deploy.restart_policy.*", NOTE_WARNING, "use StartLimitBurst= and `StartLimitIntervalSec=`"},
+    {"deploy.restart_policy.*", NOTE_OMISSION, "use StartLimitBurst= and `StartLimitIntervalSec=`"},
     {"label_file", NOTE_BLOCKER, "move its labels, which may have routes, into labels" AND_CONVERT_AGAIN},
     {"*.labels", NOTE_COMMENT, "use Label="},
     {"gpus deploy.resources.reservations.*", NOTE_BLOCKER,
      "use `AddDevice=`, and choose the machines with `MachineMetadata=`"},
     {"volumes_from", NOTE_BLOCKER, "name the volumes in both services" AND_CONVERT_AGAIN},
     {"volumes.volume.subpath driver_opts.*", NOTE_BLOCKER, "use Mount= or `PodmanArgs=`"},
-    {"configs.uid configs.gid configs.mode", NOTE_WARNING,
+    {"configs.uid configs.gid configs.mode", NOTE_OMISSION,
      "all users can read the file; for other rights, make it a secret"},
     {"post_start pre_stop", NOTE_BLOCKER, "run podman exec in ExecStartPost= or `ExecStop=`"},
     {"develop", NOTE_COMMENT, "run fleetctl apply after a change"},
-    {"domainname", NOTE_WARNING, "write the whole name in `HostName=`"},
+    {"domainname", NOTE_OMISSION, "write the whole name in `HostName=`"},
     {"blkio_config cgroup_parent cpu_* mem_swappiness memswap_limit oom_kill_disable storage_opt",
-     NOTE_WARNING, "use the options of systemd.resource-control(5) in [Service]"},
+     NOTE_OMISSION, "use the options of systemd.resource-control(5) in [Service]"},
     {"*", NOTE_BLOCKER,
      "check its spelling and indentation" FOR_UNIT_FILES(", or see podman-systemd.unit(5)")},
 };
@@ -360,7 +360,7 @@ static void convert_item(struct draft *d, const struct key *key, const struct no
     if (matches_any(key->path, "dns extra_hosts"))
         defaults_read_text(d, item->at, key->path, value ?: text);
     if (!streq(passwords_mask(p, text), text))
-        draft_note(d, is_assignment ? NOTE_WARNING : NOTE_BLOCKER, item->at,
+        draft_note(d, is_assignment ? NOTE_OMISSION : NOTE_BLOCKER, item->at,
                    "an entry of %s is left out, because it has a password; pass that in a variable or a file",
                    key->path);
     else if (key->section != IN_OWN)

@@ -210,6 +210,13 @@ static void read_variables(struct project *p)
     }
 }
 
+/* It depends on this computer, so no unit may record it. */
+static void note_unmerged(struct project *p, const char *text)
+{
+    name_set_add(&p->remarks, text);
+    name_set_add(&p->omissions, text);
+}
+
 /* NULL: the file has no override file, or an empty one. */
 static struct node *load_override(struct project *p, const char *file_name)
 {
@@ -228,9 +235,8 @@ static struct node *load_override(struct project *p, const char *file_name)
                 continue;
             if (p->is_direct) {
                 if (!name_set_has(&p->merged, name))
-                    name_set_add(
-                        &p->remarks,
-                        project_text(p, "%s is not merged: to merge it, name it after %s", name, file_name));
+                    note_unmerged(p, project_text(p, "%s is not merged: to merge it, name it after %s", name,
+                                                  file_name));
                 return NULL;
             }
             name_set_add(
@@ -250,7 +256,7 @@ static bool list_merged(struct project *p, const char *file_name)
     strlist_add_split(&paths, variable_get(p, "COMPOSE_FILE") ?: "",
                       *(separator[0] != '\0' ? separator : ":"));
     if (p->is_direct && paths.count > 1 + name_set_count(&p->merged))
-        name_set_add(&p->remarks, "COMPOSE_FILE is ignored: to merge its files, name them in the command");
+        note_unmerged(p, "COMPOSE_FILE is ignored: to merge its files, name them in the command");
     if (paths.count == 0 || p->is_direct)
         return false;
     if (!streq(project_strip(p, "./", paths.items[0], ""), file_name) &&

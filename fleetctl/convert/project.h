@@ -91,6 +91,7 @@ struct project {
     const char *error;
     struct name_set remarks; /* What is left out, and needs nothing from the user. */
     struct name_set warnings;
+    struct name_set omissions;       /* The remarks and warnings about a key or file without effect. */
     struct name_set unset;           /* The variables that have their warning. */
     struct name_set defaulted;       /* The variables that are not set, and that the files make optional. */
     struct name_set blockers;        /* The application cannot work until the user has resolved these. */

@@ -10,6 +10,7 @@
 #include "base/times.h"
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/wait/board.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
@@ -65,12 +66,17 @@ static int poll_mirrors(struct ctl *ctl, const struct strlist *units, json_t *mi
         JSON_FOREACH (mirror, mirrors) {
             is_copying = is_copying || is_in(mirror, "copying");
             is_failing = is_failing || has_failed(mirror);
+            if (is_in(mirror, "copying"))
+                board_wait(ctl->board, ctl_api_text(mirror, "unit"), "copying its data to the mirror");
+            else
+                board_settle(ctl->board, ctl_api_text(mirror, "unit"), ROW_DONE, NULL);
         }
         if ((r < 0 && !ctl_api_is_transient(r)) || now_ms() >= end_ms ||
             (!is_copying && (!is_failing || now_ms() >= hope_ms + FAULT_MS)))
             return r;
         if (!is_failing)
             hope_ms = now_ms();
+        board_update(ctl->board);
         if (pause_ms(POLL_MS) < 0)
             return -EINTR;
     }
@@ -82,15 +88,19 @@ static int report(const struct ctl *ctl, const json_t *mirror)
                *fault = ctl_api_text(mirror, "fault");
     _cleanup_(freep) char *done = size_format((uint64_t)ctl_api_number(mirror, "doneBytes")),
                           *total = size_format((uint64_t)ctl_api_number(mirror, "totalBytes")),
-                          *amount = xasprintf(" (%s of %s)", done, total);
+                          *amount = xasprintf(" (%s of %s)", done, total),
+                          *remark = xasprintf("mirror on %s", host);
 
     if (has_failed(mirror)) {
+        board_settle(ctl->board, unit, ROW_FAILED, "no working mirror");
         results_note(ctl, unit, RESULT_FAILED, fault);
         return ctl_error("Unit %s has no working mirror: %s (fleet keeps trying; see fleetctl list-mirrors)",
                          unit, fault);
     }
+    board_settle(ctl->board, unit, ROW_DONE, NULL);
     if (is_in(mirror, "unstarted"))
-        print_line("Unit %s gets its mirror after its first start", unit);
+        board_print_remark(ctl->board, unit, "mirror after its first start",
+                           "Unit %s gets its mirror after its first start", unit);
     else if (is_in(mirror, "copying"))
         print_error("Unit %s is not protected yet: the copy to %s is still in progress%s; see fleetctl "
                     "list-mirrors",
@@ -100,7 +110,7 @@ static int report(const struct ctl *ctl, const json_t *mirror)
         print_warning("the mirror of %s on %s is behind%s%s", unit, host, fault[0] != '\0' ? ": " : "",
                       fault);
     else
-        print_line("Unit %s has its mirror on %s", unit, host);
+        board_print_remark(ctl->board, unit, remark, "Unit %s has its mirror on %s", unit, host);
     (void)fflush(stdout);
     return CTL_EXIT_DONE;
 }
@@ -119,6 +129,7 @@ int mirrors_wait_for_copies(struct ctl *ctl, const struct strlist *units)
     if (r < 0)
         results_note_pending(ctl, units);
     if (r == -EINTR) {
+        board_end(ctl->board);
         print_error("The copy goes on without this command; see fleetctl list-mirrors");
         return CTL_EXIT_INTERRUPTED;
     }

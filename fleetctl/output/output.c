@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "fleetctl/output/live_lines.h"
 
 #define TAB_WIDTH 8
 
@@ -106,6 +107,7 @@ void print_line(const char *format, ...)
     text = xvasprintf(format, ap);
     va_end(ap);
     utf8_make_plain(text);
+    live_lines_erase();
     puts(text);
 }
 
@@ -186,6 +188,7 @@ void vprint_error(const char *format, va_list ap)
     _cleanup_(freep) char *text = xvasprintf(format, ap);
 
     utf8_make_plain(text);
+    live_lines_erase();
     fflush(stdout); /* Earlier messages must appear first if both go to one place. */
     fprintf(stderr, "%s\n", text);
     if (diversion.saved_stdout >= 0)

@@ -136,6 +136,21 @@ static int stage_plan_applications(struct rollback *rollback)
     return CTL_EXIT_DONE;
 }
 
+/* For arguments that name no unit: a person may have forgotten the slash. */
+static void suggest_applications(struct ctl *ctl, const struct strlist *args)
+{
+    for (size_t i = 0; i < args->count; i++) {
+        _cleanup_(freep) char *escaped = ctl_api_escape(args->items[i]),
+                              *path = xasprintf("applications?name=%s", escaped);
+        _cleanup_(json_decrefp) json_t *page = NULL;
+
+        ctl_api_call(ctl->api, "GET", path, NULL, 0, &page, NULL);
+        if (ctl_api_find(json_object_get(page, "applications"), "name", args->items[i]) != NULL)
+            print_error("To undo the newest release of the application %s: fleetctl rollback %s/",
+                        args->items[i], args->items[i]);
+    }
+}
+
 static int stage_plan_units(struct rollback *rollback)
 {
     int code;
@@ -150,7 +165,10 @@ static int stage_plan_units(struct rollback *rollback)
             strlist_remove(&rollback->units, ctl_api_text(unit, "name"));
     if (rollback->units.count == 0 || !rollback->has_record)
         return CTL_EXIT_DONE;
-    return rollout_plan_rollback(rollback->ctl, &rollback->units, &rollback->unit_plan);
+    code = rollout_plan_rollback(rollback->ctl, &rollback->units, &rollback->unit_plan);
+    if (code == CTL_EXIT_NO_UNIT)
+        suggest_applications(rollback->ctl, &rollback->unit_args);
+    return code;
 }
 
 static int stage_print_plan(struct rollback *rollback)
@@ -280,6 +298,10 @@ static int stage_wait(struct rollback *rollback)
     for (size_t i = 0; i < rollback->undo_count; i++)
         add_automatic(rollback, &rollback->undos[i], awaited);
     goals_init(&goals, rollback->ctl, ROLLOUT_KIND_ROLLBACK);
+    for (const struct undo *undo = rollback->undos; undo < rollback->undos + rollback->undo_count; undo++)
+        summaries_add(&goals.summaries, ctl_api_text(undo->application, "id"),
+                      ctl_api_text(undo->application, "name"),
+                      ctl_api_number(undo->response, "releaseNumber"));
     json_object_foreach (awaited, name, step) {
         json_int_t revision = ctl_api_number(step, "revision");
         const int code = rollout_add_goals(&goals, name, &revision);

@@ -38,7 +38,10 @@ static int fail(const struct err *err, int r)
 
 static int stage_read(struct apply *apply)
 {
-    return apply_request_read(&apply->request, sources_open(apply->ctl, apply->args, true), apply->args);
+    struct apply_source *source = sources_open(apply->ctl, apply->args, true);
+
+    source->wants_new_notes = !apply->ctl->options.dry_run;
+    return apply_request_read(&apply->request, source, apply->args);
 }
 
 /* Before the build, during which the user may go on editing. */

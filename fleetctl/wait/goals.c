@@ -8,6 +8,7 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/wait/delivery.h"
+#include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/wait.h"
 
@@ -26,6 +27,7 @@ void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind)
 {
     *goals = (struct goals){.ctl = ctl};
     rollout_follower_init(&goals->rollouts, ctl, kind);
+    board_init(&goals->board, &ctl->options);
     ctl->wait_begin_ms = now_ms();
 }
 
@@ -35,6 +37,9 @@ void goals_done(struct goals *goals)
         strlist_done(&goals->units[i]);
     strlist_done(&goals->updated);
     rollout_follower_done(&goals->rollouts);
+    if (goals->ctl != NULL)
+        board_done(&goals->board);
+    summaries_done(&goals->summaries);
 }
 
 void goals_add(struct goals *goals, enum goal_kind kind, const char *unit)
@@ -45,6 +50,7 @@ void goals_add(struct goals *goals, enum goal_kind kind, const char *unit)
 void goals_add_rollout(struct goals *goals, const char *unit, json_int_t revision)
 {
     goals_add(goals, GOAL_ROLLED_OUT, unit);
+    board_wait(&goals->board, unit, "");
     if (revision > 1)
         strlist_add(&goals->updated, unit);
     json_object_set_new(goals->rollouts.goals, unit, json_integer(revision));
@@ -65,6 +71,7 @@ static int wait_for_urls(struct goals *goals)
         .must_serve = goals->urls_must_serve,
     };
 
+    board_end(&goals->board);
     for (size_t i = 0; i < ARRAY_SIZE(changes); i++)
         for (size_t j = 0; j < goals->units[changes[i]].count; j++)
             strlist_add(&changed, goals->units[changes[i]].items[j]);
@@ -102,10 +109,28 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     }
 }
 
+/* Ctrl-C only ends the summaries. */
+static void sum_up(struct goals *goals, int code)
+{
+    struct interrupt interrupt;
+
+    interrupt_begin(&interrupt, goals->ctl->api);
+    for (size_t i = 0; i < goals->summaries.count; i++) {
+        if (code == CTL_EXIT_DONE)
+            summary_print_success(goals->ctl, &goals->summaries.items[i]);
+        else if (code == CTL_EXIT_FAILED)
+            summary_print_failure(goals->ctl, &goals->summaries.items[i], goals->rollouts.restored);
+    }
+    interrupt_end(&interrupt, goals->ctl->api);
+}
+
 int goals_wait(struct goals *goals, int code)
 {
     const bool no_block = goals->ctl->options.no_block;
 
+    if (goals->summaries.count == 1)
+        goals->board.rows.application = xstrdup(goals->summaries.items[0].name);
+    goals->ctl->board = &goals->board;
     results_note_pending(goals->ctl, &goals->units[GOAL_ROLLED_OUT]);
     results_note_pending(goals->ctl, &goals->units[GOAL_DESTROYED]);
     if (no_block)
@@ -113,5 +138,9 @@ int goals_wait(struct goals *goals, int code)
     for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++)
         if ((goals->units[kind].count > 0 || kind == GOAL_PUBLISHED) && code <= (int)kinds[kind].worst)
             code = rollout_worse_status(code, wait_for_kind(goals, kind));
+    board_end(TAKE_PTR(goals->ctl->board));
+    if (!no_block)
+        sum_up(goals, code);
+    rollout_print_advice(&goals->rollouts);
     return code;
 }

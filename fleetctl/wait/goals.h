@@ -3,6 +3,8 @@
  * --deadline, and one exit status. */
 #pragma once
 
+#include "fleetctl/releases/summary.h"
+#include "fleetctl/wait/board.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/unit_warnings.h"
 
@@ -27,7 +29,9 @@ struct goals {
     struct strlist updated; /* Those of GOAL_ROLLED_OUT that have an earlier revision. */
     struct rollout_follower rollouts;
     struct unit_places places;
-    bool urls_must_serve; /* A URL that has never served is a failure, too. */
+    struct board board;
+    struct release_summaries summaries; /* The applications that the command ends with. */
+    bool urls_must_serve;               /* A URL that has never served is a failure, too. */
 };
 
 /* Begins the command's --deadline. */
@@ -37,6 +41,6 @@ void goals_done(struct goals *goals);
 void goals_add(struct goals *goals, enum goal_kind kind, const char *unit);
 void goals_add_rollout(struct goals *goals, const char *unit, json_int_t revision);
 
-/* Waits for the goals, and reports each outcome. With --no-block it only prints the URLs. 'code' is the
- * command's enum ctl_exit so far. Returns the worst of it and of all goals. */
+/* Waits for the goals, and reports each outcome, and then each summary. With --no-block it only prints the
+ * URLs. 'code' is the command's enum ctl_exit so far. Returns the worst of it and of all goals. */
 int goals_wait(struct goals *goals, int code);

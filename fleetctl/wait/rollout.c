@@ -12,12 +12,14 @@
 #include "base/times.h"
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/wait/board.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
+#include "fleetctl/wait/rollout_words.h"
 #include "fleetctl/wait/unit_outcome.h"
 
-#define ROUND_MS 1000 /* How often progress is read. */
+#define ROUND_MS BOARD_UPDATE_MS /* How often progress is read. */
 
 int rollout_worse_status(int a, int b)
 {
@@ -35,25 +37,33 @@ static void finish(struct rollout_follower *f, const char *name, int code, const
     f->code = rollout_worse_status(f->code, code);
 }
 
-static void say_progress(struct rollout_follower *f, const char *name, const json_t *rollout)
+/* Like finish(), for a failure. 'outcome' is for the unit's row. */
+static void fail(struct rollout_follower *f, const char *name, const char *outcome, const char *reason)
 {
-    static const char *const done[] = {[ROLLOUT_KIND_UPDATE] = "updated and healthy",
-                                       [ROLLOUT_KIND_RESTART] = "restarted",
-                                       [ROLLOUT_KIND_ROLLBACK] = "rolled back"};
-    const enum rollout_kind kind =
-        json_object_get(f->taken_back, name) != NULL ? ROLLOUT_KIND_ROLLBACK : f->kind;
-    const char *waits = ctl_api_text(rollout, "waitsFor");
-    const bool is_new = kind == ROLLOUT_KIND_UPDATE && ctl_api_number(rollout, "revision") == 1;
-    _cleanup_(freep) char *line =
-        xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " %s%s%s", name,
-                  ctl_api_number(rollout, "healthyInstances"), ctl_api_number(rollout, "instances"),
-                  is_new ? "healthy" : done[kind], waits[0] != '\0' ? "; " : "", waits);
+    board_settle(f->ctl->board, name, ROW_FAILED, outcome);
+    finish(f, name, CTL_EXIT_FAILED, reason);
+}
 
-    if (!json_is_integer(json_object_get(rollout, "instances")) ||
-        streq(line, ctl_api_text(f->said, name))) /* A new leader does not know yet. */
-        return;
-    print_error("%s", line);
-    json_object_set_new(f->said, name, json_string(line));
+static void advise(struct rollout_follower *f, const char *words, const char *argument)
+{
+    _cleanup_(freep) char *line = xasprintf("%s %s", words, argument);
+
+    if (!strlist_has(&f->advice, line))
+        strlist_add(&f->advice, line);
+}
+
+void rollout_print_advice(const struct rollout_follower *f)
+{
+    for (size_t i = 0; i < f->advice.count; i++)
+        print_error("%s", f->advice.items[i]);
+}
+
+static void show_progress(struct rollout_follower *f, const char *name, const json_t *rollout)
+{
+    _cleanup_(freep) char *step =
+        rollout_words_step(&f->ctl->board->rows, rollout, json_object_get(f->taken_back, name) != NULL);
+
+    board_wait(f->ctl->board, name, step);
 }
 
 /* ---- what has failed ---- */
@@ -216,15 +226,15 @@ static void end_paused(struct rollout_follower *f, const char *name, const json_
 
     if (!may_go_back && say_unplaced(f->ctl, homeless) > 0)
         return; /* A new unit starts as soon as it fits. */
-    tell_failed(f, rollout);
     if (!may_go_back)
         say_failed_start(f->ctl, rollout);
     print_error("Rollout of %s paused: %s", name, reason);
+    tell_failed(f, rollout);
     if (may_go_back && is_broken(rollout))
-        print_error("To undo:     fleetctl rollback %s", argument);
-    print_error("To continue: fleetctl resume %s", name);
-    if (may_go_back && !is_broken(rollout))
-        print_error("To undo:     fleetctl rollback %s", argument);
+        advise(f, "To undo:     fleetctl rollback", argument);
+    advise(f, "To continue: fleetctl resume", name);
+    if (may_go_back)
+        advise(f, "To undo:     fleetctl rollback", argument);
 }
 
 /* For a rollout that has ended and is not healthy: names the instances that keep their old content because
@@ -276,24 +286,38 @@ static json_int_t find_restored(struct ctl *ctl, const char *name, const json_t 
     return found;
 }
 
-static void say_ended(struct rollout_follower *f, const char *name, const json_t *rollout)
+static void say_ended(struct rollout_follower *f, const char *name, const json_t *rollout, bool healthy)
 {
     const char *reason = ctl_api_text(rollout, "reason"), *separator = reason[0] != '\0' ? "; " : "",
                *taken_back = ctl_api_text(f->taken_back, name);
     const json_int_t revision = ctl_api_number(rollout, "revision");
+    struct board *board = f->ctl->board;
+    _cleanup_(freep) char *hosts = board_has_rows(board) ? rollout_words_hosts(f->ctl, rollout) : xstrdup(""),
+                          *outcome = NULL, *restored = NULL;
 
     if (taken_back[0] != '\0') {
-        print_error("Unit %s: %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision, separator,
-                    reason);
+        outcome = xasprintf("%s%s%s", taken_back, separator, reason);
+        if (!board_has_rows(board))
+            print_error("Unit %s: %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision,
+                        separator, reason);
     } else if (f->kind == ROLLOUT_KIND_ROLLBACK) {
-        _cleanup_(freep) char *restored = revision_text(find_restored(f->ctl, name, rollout));
-
-        print_line("Rolled back %s to %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, restored, revision,
-                   separator, reason);
+        restored = revision_text(find_restored(f->ctl, name, rollout));
+        outcome = xasprintf("rolled back to %s%s%s%s", restored, hosts, separator, reason);
+        board_print_result(board, name, outcome, "Rolled back %s to %s (now %" JSON_INTEGER_FORMAT ")%s%s",
+                           name, restored, revision, separator, reason);
+    } else if (f->kind == ROLLOUT_KIND_RESTART) {
+        outcome = xasprintf("restarted%s%s%s", hosts, separator, reason);
+        board_print_result(board, name, outcome,
+                           "Unit %s is restarted (revision %" JSON_INTEGER_FORMAT ")%s%s", name, revision,
+                           separator, reason);
     } else {
-        print_line("Unit %s is %s (revision %" JSON_INTEGER_FORMAT ")%s%s", name,
-                   f->kind == ROLLOUT_KIND_RESTART ? "restarted" : "rolled out", revision, separator, reason);
+        outcome = xasprintf("%s%s%s%s", revision == 1 ? "started" : "updated", hosts, separator, reason);
+        board_print_result(board, name, outcome,
+                           "Unit %s is rolled out (revision %" JSON_INTEGER_FORMAT ")%s%s", name, revision,
+                           separator, reason);
     }
+    if (taken_back[0] != '\0' || !healthy)
+        board_settle(board, name, ROW_FAILED, outcome);
 }
 
 static void end_rollout(struct rollout_follower *f, const char *name, const json_t *rollout)
@@ -303,15 +327,37 @@ static void end_rollout(struct rollout_follower *f, const char *name, const json
 
     if (streq(ctl_api_text(rollout, "state"), "paused")) {
         end_paused(f, name, rollout);
-        finish(f, name, CTL_EXIT_FAILED, reason);
+        fail(f, name, rollout_words_paused(rollout), reason);
         return;
     }
     tell_failed(f, rollout);
-    say_ended(f, name, rollout);
-    if (healthy)
-        finish(f, name, CTL_EXIT_DONE, reason);
-    else
+    say_ended(f, name, rollout, healthy);
+    if (!healthy) {
         finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED, reason);
+        return;
+    }
+    json_object_set(json_object_get(f->taken_back, name) != NULL ? f->restored : f->ended, name,
+                    json_object_get(rollout, "revision"));
+    finish(f, name, CTL_EXIT_DONE, reason);
+}
+
+/* The leader rolls other units of the release back, too, although their rollouts may have ended. */
+static void reopen_ended(struct rollout_follower *f)
+{
+    const char *name;
+    json_t *revision;
+    void *next;
+
+    json_object_foreach_safe (f->ended, next, name, revision) {
+        _cleanup_(json_decrefp) json_t *newest = NULL;
+
+        ctl_api_get(f->ctl->api, "rollouts", name, &newest, NULL);
+        if (!ctl_api_flag(newest, "automatic") ||
+            ctl_api_number(newest, "revision") <= json_integer_value(revision))
+            continue;
+        json_object_set(f->goals, name, revision);
+        json_object_del(f->ended, name);
+    }
 }
 
 /* Follows the automatic rollback, which is the revision 'newest'. */
@@ -323,15 +369,23 @@ static void follow_back(struct rollout_follower *f, const char *name, const json
     const char *reason = ctl_api_text(failed, "reason");
     _cleanup_(freep) char *restored = revision_text(to);
 
-    print_error("Unit %s: revision %" JSON_INTEGER_FORMAT " failed; rolling back to %s: %s", name, goal,
-                restored, reason);
-    tell_failed(f, failed);
+    if (ctl_api_flag(failed, "takenAlong") || !streq(ctl_api_text(failed, "state"), "failed")) {
+        json_object_set_new(f->taken_back, name,
+                            json_sprintf("rolled back to %s, as another unit has failed", restored));
+    } else {
+        print_error("Unit %s: revision %" JSON_INTEGER_FORMAT " failed; rolling back to %s: %s", name, goal,
+                    restored, reason);
+        tell_failed(f, failed);
+        json_object_set_new(
+            f->taken_back, name,
+            json_sprintf("revision %" JSON_INTEGER_FORMAT " failed; rolled back to %s", goal, restored));
+        advise(f, "To see more: fleetctl journal", name);
+    }
     results_note(f->ctl, name, RESULT_ROLLED_BACK, reason);
-    json_object_set_new(
-        f->taken_back, name,
-        json_sprintf("revision %" JSON_INTEGER_FORMAT " failed; rolled back to %s", goal, restored));
+    board_wait(f->ctl->board, name, "rolling back");
     json_object_set(f->goals, name, json_object_get(newest, "revision"));
     f->code = CTL_EXIT_FAILED;
+    reopen_ended(f);
 }
 
 /* Whether the newest revision only restarts the awaited one, as for a new route or certificate. A restart
@@ -358,7 +412,8 @@ static int explain_newer(struct rollout_follower *f, const char *name, const jso
             json_object_set(f->goals, name, json_object_get(newest, "revision"));
             return 0;
         }
-        if (ctl_api_number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
+        if (ctl_api_number(revision, "revision") != goal ||
+            (!streq(ctl_api_text(revision, "state"), "failed") && !ctl_api_flag(newest, "automatic")))
             continue;
         follow_back(f, name, history, revision, newest);
         return 0;
@@ -366,7 +421,7 @@ static int explain_newer(struct rollout_follower *f, const char *name, const jso
     print_error("Unit %s was changed by another request (revision %" JSON_INTEGER_FORMAT "%s%s)", name,
                 ctl_api_number(newest, "revision"), ctl_api_text(newest, "user")[0] != '\0' ? ", by " : "",
                 ctl_api_text(newest, "user"));
-    finish(f, name, CTL_EXIT_FAILED, "changed by another request");
+    fail(f, name, "changed by another request", "changed by another request");
     return 0;
 }
 
@@ -381,7 +436,8 @@ static void end_without_need(struct rollout_follower *f, const char *name, const
                 ctl_api_text(need, "reason"));
     print_error("It continues by itself when that is fixed%s.",
                 ctl_api_flag(rollout, "canRollBack") ? "; the previous revision keeps running" : "");
-    finish(f, name, CTL_EXIT_FAILED, ctl_api_text(need, "reason"));
+    fail(f, name, ctl_api_flag(rollout, "canRollBack") ? "not updated" : "not started",
+         ctl_api_text(need, "reason"));
 }
 
 static void check_rollout(struct rollout_follower *f, const char *name, const json_t *rollout)
@@ -401,8 +457,7 @@ static void check_rollout(struct rollout_follower *f, const char *name, const js
     } else {
         tell_failing(f, name, rollout);
         results_note(f->ctl, name, RESULT_PENDING, ctl_api_text(rollout, "waitsFor"));
-        if (!f->is_interrupted)
-            say_progress(f, name, rollout);
+        show_progress(f, name, rollout);
     }
 }
 
@@ -413,7 +468,7 @@ static int check_unit(struct rollout_follower *f, const char *name, struct err *
 
     if (r == -ENOENT) {
         print_error("Unit %s was destroyed during the rollout", name);
-        finish(f, name, CTL_EXIT_FAILED, "destroyed during the rollout");
+        fail(f, name, "destroyed", "destroyed during the rollout");
         return 0;
     }
     if (r < 0)
@@ -434,6 +489,7 @@ static int wait_a_while(struct rollout_follower *f, struct err *err)
 
     json_object_foreach (f->goals, name, goal)
         json_array_append_new(json_object_get(body, "units"), json_string(name));
+    board_update(f->ctl->board);
     return ctl_api_call(f->ctl->api, "POST", "wait", body, ROUND_MS, NULL, err);
 }
 
@@ -493,11 +549,13 @@ int rollout_follow(struct rollout_follower *f)
         if (r == -EINTR) {
             if (retry.waits == 0)
                 look_a_last_time(f);
+            board_end(f->ctl->board);
             print_error("Interrupted: no longer waiting.");
             code = CTL_EXIT_INTERRUPTED;
         } else if (r < 0) {
             code = ctl_fail(&err, r, "Error waiting for rollouts");
         } else if (json_object_size(f->goals) > 0 && now_ms() >= deadline_ms) {
+            board_end(f->ctl->board);
             code = ctl_error("Timed out waiting for rollouts.");
         }
     }
@@ -527,7 +585,8 @@ void rollout_follower_init(struct rollout_follower *f, struct ctl *ctl, enum rol
     *f = (struct rollout_follower){.ctl = ctl,
                                    .kind = kind,
                                    .goals = json_object(),
-                                   .said = json_object(),
+                                   .ended = json_object(),
+                                   .restored = json_object(),
                                    .taken_back = json_object(),
                                    .log = {.ctl = ctl}};
 }
@@ -535,7 +594,9 @@ void rollout_follower_init(struct rollout_follower *f, struct ctl *ctl, enum rol
 void rollout_follower_done(struct rollout_follower *f)
 {
     json_decref(f->goals);
-    json_decref(f->said);
+    json_decref(f->ended);
+    json_decref(f->restored);
+    strlist_done(&f->advice);
     json_decref(f->taken_back);
     failure_log_done(&f->log);
 }

@@ -10,6 +10,7 @@
 #include "fleetctl/client/api.h"
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/wait/board.h"
 
 const char *outcome_wanted(enum wait_for what)
 {
@@ -160,20 +161,21 @@ static void say_stopped_on_terminal(const struct outcome_goal *aim, const json_t
 static void say_good(const struct outcome_goal *aim, const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name"), *word = outcome_wanted(aim->what);
-    _cleanup_(freep) char *legend = unit_legend(aim, unit);
+    _cleanup_(freep) char *legend = unit_legend(aim, unit), *outcome = NULL;
 
     if (aim->what == WAIT_DESTROY) {
-        print_line("Destroyed %s", name);
+        board_print_result(aim->ctl->board, name, "removed", "Destroyed %s", name);
         return;
     }
     if (starts(aim) && streq(ctl_api_text(unit, "state"), "finished"))
         word = "finished";
     if (aim->what == WAIT_ELSEWHERE)
         word = ctl_api_text(unit, "state");
+    outcome = xasprintf("%s%s%s", word, legend[0] != '\0' ? " on " : "", legend);
     if (aim->what == WAIT_STOP && output_is_seen_together())
         say_stopped_on_terminal(aim, unit, legend);
     else
-        print_line("Unit %s %s%s%s", name, word, legend[0] != '\0' ? " on " : "", legend);
+        board_print_result(aim->ctl->board, name, outcome, "Unit %s %s", name, outcome);
     if (aim->what == WAIT_STOP && is_up(unit))
         print_error("Unit %s was stopped, but is %s again: a timer, a socket or another unit on its machine "
                     "started it",

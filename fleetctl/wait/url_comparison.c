@@ -384,7 +384,13 @@ static char *describe(const struct url_comparison *c, const struct compared_url 
     struct strbuf text = {0};
 
     switch (verdict->finding) {
-    case URL_FINDING_SERVED: return NULL;
+    case URL_FINDING_SERVED:
+        if (c->kind != ROLLOUT_KIND_ROLLBACK || url->unit == NULL ||
+            url_probe_response(url->probe) != URL_NO_PAGE)
+            return NULL;
+        return xasprintf("%s responds with %u after this rollback; if it had a page once, go further back "
+                         "(fleetctl list-releases)",
+                         url->url, url_probe_status(url->probe));
     case URL_FINDING_PAGE_LOST: return describe_lost_page(c, url);
     case URL_FINDING_NOT_SERVED: return xasprintf("%s is not served: %s", url->url, reason);
     case URL_FINDING_OPEN: return xasprintf("%s is open to all: %s", url->url, reason);

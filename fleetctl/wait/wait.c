@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/wait/board.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
@@ -19,7 +20,7 @@
 #define ROUND_MS      15000 /* For one request; then changed reasons are printed. The API allows 60000. */
 #define PAUSE_MS      500   /* After an early answer. */
 #define GATHER_MS     20    /* With many units: lets several settle for one answer. */
-#define COMPANION_MS  1000  /* For one request, if there is a companion. */
+#define COMPANION_MS  BOARD_UPDATE_MS /* For one request, if there is a companion or a board. */
 #define GATHER_UNITS  32
 
 /* How long another scheduler (Scheduler=) may take to place or move a unit; for a stop, where that hardly
@@ -66,6 +67,11 @@ static void take_settled(struct waiter *w, size_t i, const json_t *unit)
     bool arrived;
     const int code = outcome_report(&w->aim, unit, &arrived);
 
+    if (code != CTL_EXIT_DONE)
+        board_settle(w->aim.ctl->board, w->left.items[i], ROW_FAILED,
+                     code == CTL_EXIT_UNKNOWN ? "its host does not respond" : "failed");
+    else
+        board_settle(w->aim.ctl->board, w->left.items[i], ROW_DONE, arrived ? NULL : "skipped");
     worsen(w, code);
     results_note(w->aim.ctl, w->left.items[i], result_of_exit(code), ctl_api_text(unit, "reason"));
     w->has_failure = w->has_failure || !arrived;
@@ -90,6 +96,7 @@ static bool give_up(struct waiter *w, size_t i, const json_t *unit)
     print_error("Unit %s has not started: %s. It starts by itself when that is fixed.", w->left.items[i],
                 ctl_api_text(need, "reason"));
     worsen(w, CTL_EXIT_FAILED);
+    board_settle(w->aim.ctl->board, w->left.items[i], ROW_FAILED, "not started");
     results_note(w->aim.ctl, w->left.items[i], RESULT_FAILED, ctl_api_text(need, "reason"));
     free(TAKE_PTR(w->left.items[i]));
     return true;
@@ -201,6 +208,7 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
             continue;
         if (w->until_prepared && is_prepared(unit)) {
             results_note(w->aim.ctl, name, RESULT_OK, "");
+            board_settle(w->aim.ctl->board, name, ROW_DONE, NULL);
             free(TAKE_PTR(w->left.items[i]));
             settled++;
             continue;
@@ -218,11 +226,12 @@ static size_t take_answer(struct waiter *w, const json_t *reply)
         w->is_early = w->is_early || is_settled;
         json_object_set(w->last, name, unit);
         results_note(w->aim.ctl, name, RESULT_PENDING, ctl_api_text(unit, "reason"));
+        board_wait(w->aim.ctl->board, name, ctl_api_text(unit, "reason"));
         json_object_set_new(reasons, name, json_string(ctl_api_text(unit, "reason")));
     }
     compact(&w->left);
     fflush(stdout);
-    if (now_ms() >= w->next_note_ms)
+    if (w->aim.ctl->board == NULL && now_ms() >= w->next_note_ms)
         say_waiting(w, reasons);
     return settled;
 }
@@ -269,7 +278,8 @@ static int retry_request(struct waiter *w, int r, const struct err *err)
 
 static uint64_t round_timeout_ms(const struct waiter *w)
 {
-    const uint64_t most_ms = w->companion != NULL || w->has_failure ? COMPANION_MS : ROUND_MS;
+    const bool is_busy = w->companion != NULL || w->has_failure || w->aim.ctl->board != NULL;
+    const uint64_t most_ms = is_busy ? COMPANION_MS : ROUND_MS;
     const uint64_t note_ms = until_ms(w->next_note_ms, most_ms), round_ms = note_ms > 0 ? note_ms : most_ms;
     const uint64_t scheduler_ms = until_ms(w->scheduler_ms, round_ms);
 
@@ -311,8 +321,10 @@ static void say_rest(const struct waiter *w)
 
 static void say_timed_out(struct waiter *w)
 {
-    for (size_t i = 0; i < w->left.count; i++)
+    for (size_t i = 0; i < w->left.count; i++) {
         worsen(w, outcome_report_late(&w->aim, w->left.items[i], json_object_get(w->last, w->left.items[i])));
+        board_settle(w->aim.ctl->board, w->left.items[i], ROW_FAILED, "timed out");
+    }
     say_rest(w);
 }
 
@@ -322,12 +334,15 @@ static int wait_all(struct waiter *w)
 
     while (w->left.count > 0) {
         const bool last = until_ms(w->deadline_ms, 1) == 0;
-        int r = wait_round(w, &err);
+        int r;
 
+        board_update(w->aim.ctl->board);
+        r = wait_round(w, &err);
         if (r == 0 && w->companion != NULL && w->left.count > 0 &&
             w->companion->look(w->companion->data) == -EINTR)
             r = -EINTR;
         if (r == -EINTR) {
+            board_end(w->aim.ctl->board);
             print_error("Interrupted: no longer waiting for %zu unit%s (%s%s).", w->left.count,
                         w->left.count > 1 ? "s" : "", w->left.items[0], w->left.count > 1 ? ", ..." : "");
             say_rest(w);
@@ -377,8 +392,11 @@ static int wait_for(struct waiter w, const struct strlist *names)
     w.deadline_ms = wait_deadline_ms(ctl, default_ms_of(&ctl->options));
     w.next_note_ms = now + FIRST_NOTE_MS;
     w.scheduler_ms = now + (w.aim.what == WAIT_STOP ? SCHEDULER_STOP_MS : SCHEDULER_MS);
-    for (size_t i = 0; i < names->count; i++)
+    for (size_t i = 0; i < names->count; i++) {
         strlist_add(&w.left, names->items[i]);
+        if (!w.until_prepared) /* Such a unit has its result already, and is usually prepared. */
+            board_wait(ctl->board, names->items[i], "");
+    }
     results_note_pending(ctl, names);
     interrupt_begin(&w.interrupt, ctl->api);
     code = wait_all(&w);

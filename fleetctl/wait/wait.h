@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Waits with POST /wait until units have reached a command's goal, and reports each unit as soon as it has
- * settled (unit_outcome.h). After three seconds it prints what it is waiting for, and why. It ends at its
- * deadline or with Ctrl-C; the cluster continues its work. */
+ * settled (unit_outcome.h). After three seconds it prints what it is waiting for, and why, unless the command
+ * has a board for that. It ends at its deadline or with Ctrl-C; the cluster continues its work. */
 #pragma once
 
 #include <jansson.h>

@@ -320,11 +320,16 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
         return job;
     if (copy_phase(report) == PHASE_FAILED && unit->desired == UNIT_STATE_LAUNCHED &&
         copy_is_behind(report, host_assigned_generation(host, unit->name)))
-        return xasprintf("in progress on %s (about to start again after a failure)", name);
-    return xasprintf("in progress on %s (%s/%s)%s", name, report->active_state, report->sub_state,
-                     copy_phase(report) == PHASE_STARTING && health_is_checked(&unit->requirements->health)
-                         ? ": its health check has yet to pass"
-                         : "");
+        return xasprintf("about to start again on %s after a failure", name);
+    if (copy_phase(report) == PHASE_STOPPING)
+        return xasprintf("stopping on %s", name);
+    if (copy_phase(report) != PHASE_STARTING)
+        return xasprintf("waiting for %s to carry out the change", name);
+    if (str_has_prefix(report->sub_state, "auto-restart"))
+        return xasprintf("about to start again on %s after its exit", name);
+    return xasprintf("starting on %s%s", name,
+                     health_is_checked(&unit->requirements->health) ? ": its health check has yet to pass"
+                                                                    : "");
 }
 
 /* ---- placed units ---- */
@@ -414,13 +419,11 @@ static void status_settled(struct scheduler_status *status, const struct schedul
                     xasprintf("about to leave %s, which may not get its credentials",
                               scheduler_hostname(scheduler, unit->target)));
     else if (old != NULL)
-        set_outcome(
-            status, OUTCOME_WAITING,
-            xasprintf(
-                scheduler_is_unproven(scheduler, unit->name)
-                    ? "the old copy keeps running on %s until the new one has been up for UpdateWatchSec="
-                    : "waiting for the old copy on %s to stop",
-                scheduler_hostname(scheduler, old->id)));
+        set_outcome(status, OUTCOME_WAITING,
+                    xasprintf(scheduler_is_unproven(scheduler, unit->name)
+                                  ? "the old copy keeps running on %s until the new one counts as healthy"
+                                  : "waiting for the old copy on %s to stop",
+                              scheduler_hostname(scheduler, old->id)));
     else if (scheduler_is_drained(scheduler, unit) && unit->requirements->placement.scheduler != NULL)
         status_to_be_moved(status, scheduler, unit, outcome);
     else if (scheduler_is_drained(scheduler, unit) && registry_binding(scheduler->registry, unit) != NULL)

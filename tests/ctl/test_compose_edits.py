@@ -213,3 +213,30 @@ def test_compose_missing_external_volume_is_named(b: Bench) -> None:
     with_trial(b, text, {"absentData": ["volume:rows"]})
     report = json.loads(b.run("apply", "--no-block", "--output=json", "shop/compose.yaml")[1])
     assert report["notes"] == [{"name": "external-volume", "service": "db"}], report
+
+
+def test_compose_notes_appear_when_they_are_new(b: Bench) -> None:
+    profile, path, omitted = "none of its profiles is active", "/srv/a is not copied", "domainname has no equivalent"
+    text = SHOP.replace("  db:\n", "    domainname: a.test\n    volumes: ['/srv/a:/a:ro']\n"
+                        "  tool: {image: tool:1, profiles: [x]}\n  db:\n")
+
+    def notes(responses: Mapping[str, Json], text: str, *words: str) -> list[str]:
+        edit(b, responses, text)
+        err = b.expect([*(words or ("apply", "--no-block")), "shop/compose.yaml"], 0, None, None)[2]
+        return [note for note in (profile, path, omitted, "2 earlier warnings still hold") if note in err]
+
+    def store(responses: Mapping[str, Json]) -> dict[str, Json]:
+        return {**responses, **{f"/history/{unit['name']}": {"unitFile": text_of(unit["options"])}
+                                for unit in b.posted()[-1]["units"]}}
+
+    responses = stored(b)
+    assert notes(responses, text) == [profile, path, omitted]
+    responses = store(responses)
+    later = "# The lines move.\n" + text.replace("web:1", "web:2")
+    assert notes(responses, later) == [omitted, "2 earlier warnings still hold"]
+    assert notes(responses, later, "apply", "--dry-run") == notes(responses, later, "verify") == [profile, path, omitted]
+
+    # A note that has gone is new again, although the unchanged db has recorded it.
+    responses = stored(b, text)
+    assert notes(responses, text.replace("    volumes: ['/srv/a:/a:ro']\n", "")) == [omitted]
+    assert notes(store(responses), text) == [path, omitted]

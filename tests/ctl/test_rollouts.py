@@ -51,7 +51,8 @@ def test_a_rollback_says_what_is_back(b: Bench) -> None:
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 6, "done", hash="hash4"))
     said = b.expect(["apply", WEB], 1, ["Last journal entries of web@1.service:\n", "no such file\n"],
                     [f"Unit {WEB}: revision 5 failed; rolling back to revision 4: web@1.service: exit-code\n"])
-    assert said[2].endswith(f"Unit {WEB}: revision 5 failed; rolled back to revision 4 (now 6)\n"), said
+    assert said[2].endswith(f"Unit {WEB}: revision 5 failed; rolled back to revision 4 (now 6)\n"
+                            f"To see more: fleetctl journal {WEB}\n"), said
     assert "rolled out" not in said[1], said
 
 
@@ -248,14 +249,14 @@ def test_a_new_leader_does_not_know_the_progress(b: Bench) -> None:
     b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 7, "running"))
     b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 7, "running", instances=3, updated=1, healthyInstances=1))
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 7, "done"))
-    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 7)\n", f"{WEB}: 1 of 3 updated and healthy\n")
+    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 7)\n", "")
 
 
-def test_a_new_unit_is_not_called_updated(b: Bench) -> None:
+def test_a_timeout_names_the_step(b: Bench) -> None:
     applies(b, WEB, 1)
-    b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 1, "running", instances=3, updated=3, healthyInstances=1))
-    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 1, "done"))
-    b.expect(["apply", WEB], 0, f"Unit {WEB} is rolled out (revision 1)\n", f"{WEB}: 1 of 3 healthy\n")
+    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 1, "running", instances=3, updated=3, healthyInstances=1,
+                                                      waitsFor="web@2.service: slow", units=[{"name": "web@2.service"}]))
+    b.expect(["apply", "--deadline=100ms", WEB], 1, "", [f"{WEB} after ", "s: 1 of 3 healthy; web@2: slow\nTimed out"])
 
 
 def test_apply_without_waiting(b: Bench) -> None:
@@ -315,7 +316,7 @@ def test_rollback_names_the_restored_revision(b: Bench) -> None:
     b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": history})
     b.fake.on("GET", f"/rollouts/{WEB}", times=2, json=rollout(WEB, 4, "running", instances=4, healthyInstances=3))
     b.fake.on("GET", f"/rollouts/{WEB}", json=history[3])
-    b.expect(["rollback", WEB], 0, f"Rolled back {WEB} to revision 2 (now 4)\n", f"{WEB}: 3 of 4 rolled back\n")
+    b.expect(["rollback", WEB], 0, f"Rolled back {WEB} to revision 2 (now 4)\n", "")
     b.fake.on("GET", f"/urls/{WEB}", times=1, json={"urls": [{"url": "http://a.test", "state": "pending"}]})
     b.fake.on("GET", f"/urls/{WEB}", json={"urls": [{"url": "http://a.test", "state": "failed", "reason": "no port"}]})
     b.expect(["rollback", WEB], 1, f"Rolled back {WEB} to revision 2 (now 4)\n", "Not all proxies serve http://a.test: no port\n")

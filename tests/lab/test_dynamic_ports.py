@@ -144,7 +144,7 @@ def test_the_watch_of_a_surge_copy_is_no_problem(cluster: Cluster) -> None:
     use_service_network(cluster)
     assert apply(cluster, "calm.service", "first", "UpdateOrder=start-first").returncode == 0
     applied = apply(cluster, "calm.service", "second", "UpdateOrder=start-first", "UpdateWatchSec=5")
-    assert applied.returncode == 0 and "watching the surge copy" in applied.stdout + applied.stderr, applied
+    assert applied.returncode == 0 and "starting a surge copy" in one.journal("fleetd"), applied
     assert "calm.service" not in cluster.ctl(one, "events", "--kind=problem.began").stdout
     wait_until(lambda: not has_surge_copy(one), 20, "the surge copy to go")
 

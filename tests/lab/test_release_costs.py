@@ -12,6 +12,7 @@ from pathlib import Path
 from containers import write_bytes
 from fleet import Cluster
 from lab import Host, wait_until
+from pages import on_terminal
 from test_file_store import MIB, api, copies, runs
 from testing import lab_test
 
@@ -75,7 +76,7 @@ def test_a_release_says_where_its_time_goes(cluster: Cluster) -> None:
     host.write("/root/web@.service", WEB.format(version=1, delay_s=0) + "UpdateWatchSec=0\n")
     cluster.ctl(host, "apply", "/root/web@.service")
     host.write("/root/web@.service", WEB.format(version=2, delay_s=3))
-    said = host.run(["fleetctl", "apply", "/root/web@.service"], timeout=100).stderr
-    for text in ("its health check has yet to pass", "(UpdateWatchSec=); about 20s of watching to follow",
-                 "(UpdateWatchSec=); about 10s of watching to follow", "(UpdateWatchSec=)\n"):
-        assert text in said, said
+    status, said = on_terminal(host, "stty cols 200 rows 30 <&1; TERM=xterm fleetctl apply web@.service")
+    for text in ("its health check has yet to pass", "count as healthy; about 20s of watching to follow",
+                 "count as healthy; about 10s of watching to follow", "2 of 3 healthy; web@3: it must run for 10s"):
+        assert status == 0 and text in said, said

@@ -147,7 +147,8 @@ def test_a_failure_goes_back(cluster: Cluster) -> None:
     write(cluster, options, BAD)
     failed = cluster.ctl(one, "apply", path, check=False)
     assert failed.returncode == 1 and "revision 2 failed; rolling back to revision 1: web@" in failed.stderr, failed
-    assert failed.stderr.endswith("revision 2 failed; rolled back to revision 1 (now 3)\n"), failed
+    assert failed.stderr.endswith("revision 2 failed; rolled back to revision 1 (now 3)\n"
+                                  "To see more: fleetctl journal web@.service\n"), failed
     assert "Last journal entries of web@" in failed.stdout, failed
     after = lives(cluster.hosts, "web@*")
     assert programs(cluster) == {GOOD: 4}

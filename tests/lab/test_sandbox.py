@@ -297,7 +297,7 @@ def test_a_strangers_socket_is_not_the_surge_copys(cluster: Cluster) -> None:
     succeeds(apply(cluster, "slow.service", ["User=nobody", SERVES, "Environment=V=2"], SURGES, "--no-block"))
     with stranger(host, "fleetd-surge-slow.service", "nobody"):
         wait_until(lambda: host.journal("fleetd"), 20, "the refusal",
-                   accept=lambda text: "outside of the surge copy listens" in text)
+                   accept=lambda text: "outside of the new copy listens" in text)
     assert host.main_pid("slow.service") == pid
     cluster.ctl(host, "destroy", "slow.service")
 

@@ -12,7 +12,8 @@
 #define RECORD_GIVEN     "X-ComposeGiven"    /* A variable or optional env_file that was present. */
 #define RECORD_IMPLIED   "X-ComposeImplied"  /* The target of a volume that the file does not name. */
 #define RECORD_MERGED    "X-ComposeMerged"   /* A further file of the command. */
-#define RECORD_SECRET    "X-ComposeSecret"   /* The hash of a credential's name and outline. */
+#define RECORD_NOTES     "X-ComposeNotes"  /* The notes that the user has seen (fleetctl/compose/notes.h). */
+#define RECORD_SECRET    "X-ComposeSecret" /* The hash of a credential's name and outline. */
 
 static inline bool unit_file_is_from_compose(const struct unit_file *file)
 {

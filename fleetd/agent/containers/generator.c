@@ -167,7 +167,7 @@ static enum prepare_result run_generator(struct preparation *p, struct container
     }
     unit_file_add(service, "Service", "Environment", variable);
     unit_file_add(service, "Service", "ExecStart", command);
-    result = container_run(p, state, service, "running the Quadlet generator", what);
+    result = container_run(p, state, service, "setting up its container", what);
     if (result == PREPARE_DONE && podman_file_write(directory, DONE_FILE, "", 0, &err) < 0)
         return prepare_fail(p, "%s", err.text);
     return result;

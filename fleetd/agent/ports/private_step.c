@@ -146,8 +146,7 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
     if (r > 0 && (!restricts || name_set_count(&ports->machines) > 0))
         return PREPARE_DONE;
     prepare_wake_in(p, POLL_MS);
-    return prepare_wait(
-        p, "%s", restricts ? "loading the rules for RestrictServices=" : "closing its announced ports");
+    return prepare_wait(p, "%s", restricts ? "limiting what it can reach" : "closing its announced ports");
 }
 
 static bool applies(const struct preparation *p)

@@ -376,7 +376,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     p->unit->surge->has_outside_sockets = sandbox_has_outside_sockets(settings->file);
     agent_log(p->unit->name, LOG_INFO, "starting a surge copy of its new revision");
     prepare_wake_in(p, POLL_MS);
-    return prepare_wait(p, "starting a surge copy");
+    return prepare_wait(p, "starting the new copy beside the old one");
 }
 
 static enum prepare_result begin(struct preparation *p, void **state)
@@ -407,7 +407,7 @@ static enum prepare_result begin(struct preparation *p, void **state)
         return PREPARE_DONE;
     }
     if (p->unit->surge != NULL)
-        return prepare_wait(p, "waiting for the previous surge copy to stop");
+        return prepare_wait(p, "waiting for the extra copy of the last update to stop");
     result = start(p, &settings, state);
     if (*state != NULL)
         plan_probe(p, *state, written);
@@ -433,7 +433,7 @@ static enum prepare_result await_ports(struct preparation *p, struct surge *surg
     }
     why = port_set_explain(&p->requirements->service, surge->required, serving, fault);
     prepare_wake_in(p, surge->late != 0 ? IDLE_POLL_MS : POLL_MS);
-    return (surge->late != 0 ? prepare_wait : prepare_wait_unlimited)(p, "the surge copy's %s", why);
+    return (surge->late != 0 ? prepare_wait : prepare_wait_unlimited)(p, "the new copy's %s", why);
 }
 
 static void watch_urls(const struct preparation *p, struct surge *surge)
@@ -469,8 +469,8 @@ static enum prepare_result await_urls(struct preparation *p, struct surge *surge
         agent_unit_mark_unreported(p->agent, surge->unit);
     surge->late = late;
     if (late != 0)
-        return prepare_wait(p, "at the surge copy, %s", why);
-    return prepare_wait_unlimited(p, "at the surge copy, %s", why);
+        return prepare_wait(p, "at the new copy, %s", why);
+    return prepare_wait_unlimited(p, "at the new copy, %s", why);
 }
 
 static enum prepare_result wait_until_due(struct preparation *p, const struct surge *surge, const char *text)
@@ -506,7 +506,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     stolen = surge->has_outside_sockets ? 0 : find_stolen(&surge->ports, surge->helper->name);
     if (stolen != 0 && !serves(surge))
         return prepare_fail(
-            p, "a process outside of the surge copy listens on its port %u: find it with ss -ltnp", stolen);
+            p, "a process outside of the new copy listens on its port %u: find it with ss -ltnp", stolen);
     /* A start that is still to come must not meet a later lease: the unit may run elsewhere by then. */
     if (surge->is_leased && !agent_lease_holds(p->agent))
         return prepare_fail(p, "the lease has ended while the new revision ran beside the old one");
@@ -515,14 +515,14 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     if (surge->helper->state == HELPER_FAILED)
         return prepare_fail(p, "the new revision failed beside the old one: %s", surge->helper->failure);
     if (surge->helper->state != HELPER_UP)
-        return prepare_wait(p, "starting a surge copy");
+        return prepare_wait(p, "starting the new copy beside the old one");
     if (surge->state == SURGE_STARTING)
         watch_urls(p, surge);
     if (surge->state == SURGE_STARTING && (result = await_ports(p, surge)) != PREPARE_DONE)
         return result;
     if (surge->state == SURGE_STARTING && !is_listening) {
         prepare_wake_in(p, POLL_MS);
-        return prepare_wait(p, "waiting for the surge copy to listen on port %u ($PORT)",
+        return prepare_wait(p, "waiting for the new copy to listen on port %u ($PORT)",
                             port_map_first_tcp(&surge->ports, &requirements->service));
     }
     if (surge->state == SURGE_WATCHED && (result = await_urls(p, surge)) != PREPARE_DONE)
@@ -534,8 +534,8 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     if (surge->state == SURGE_BRIDGING)
         return PREPARE_DONE;
     return wait_until_due(p, surge,
-                          surge->state == SURGE_WATCHED ? "watching the surge copy (UpdateWatchSec=)"
-                                                        : "sending clients to the surge copy");
+                          surge->state == SURGE_WATCHED ? "watching the new copy beside the old one"
+                                                        : "sending clients to the new copy");
 }
 
 const struct prepare_step prepare_surge_step = {

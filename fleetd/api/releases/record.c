@@ -11,6 +11,7 @@
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/releases/verdict.h"
+#include "units/name.h"
 
 static int check_level(const struct registry *registry, struct err *err)
 {
@@ -106,12 +107,15 @@ static json_t *units_json(const struct api_request *request, const struct regist
     return units;
 }
 
-/* Names the unit once. The caller owns the text. */
-static char *reason_of(const struct release_outcome *outcome)
+/* A rollout's reason begins with the instance that it is about, if there is one. The caller owns the text. */
+static char *reason_with_unit(const struct release_outcome *outcome)
 {
-    _cleanup_(freep) char *prefix = xasprintf("%s: ", outcome->unit);
+    _cleanup_(freep) char *first = xstrndup(outcome->reason, strcspn(outcome->reason, ":")),
+                          *template = unit_name_check(first, NULL) == 0 ? unit_name_template(first) : NULL;
 
-    return xasprintf("%s%s", str_has_prefix(outcome->reason, prefix) ? "" : prefix, outcome->reason);
+    if (streq(first, outcome->unit) || streq(template ?: "", outcome->unit))
+        return xstrdup(outcome->reason);
+    return xasprintf("%s: %s", outcome->unit, outcome->reason);
 }
 
 static void set_verdict(json_t *json, const struct api_request *request,
@@ -119,7 +123,7 @@ static void set_verdict(json_t *json, const struct api_request *request,
 {
     const struct release_outcome outcome = release_judge(api_registry(request), release);
     const bool has_reason = outcome.reason[0] != '\0' && sees_entry(request, release, outcome.unit);
-    _cleanup_(freep) char *reason = has_reason ? reason_of(&outcome) : NULL;
+    _cleanup_(freep) char *reason = has_reason ? reason_with_unit(&outcome) : NULL;
 
     http_json_set_text_or_empty(json, "verdict", release_verdict_to_string(outcome.verdict));
     http_json_set_text_or_empty(json, "reason", reason ?: "");

@@ -97,6 +97,19 @@ static const char *action_word(const struct item *item, const struct registry_un
     return apply_action_word(starts && rollout == NULL ? APPLY_START : item->action);
 }
 
+static void set_application(json_t *json, const struct registry *registry, const struct registry_unit *unit)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    const char *directory;
+
+    registry_application_of(registry, unit->name, id);
+    directory = id[0] != '\0' ? registry_application_directory(registry, id) : NULL;
+    if (directory == NULL)
+        return;
+    http_json_set_text(json, "application", id);
+    http_json_set_text(json, "applicationName", application_name(directory));
+}
+
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
 {
     const struct registry_unit *unit = registry_unit(batch->registry, item->name);
@@ -123,6 +136,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         http_json_set_text(json, "action", action_word(item, unit, rollout));
     if (unit != NULL && item->apply && !batch->dry_run && (repeated || item->action != APPLY_NOTHING))
         http_json_set_nonzero(json, "releaseNumber", find_release(batch->registry, unit, version));
+    if (unit != NULL && item->apply && !batch->dry_run)
+        set_application(json, batch->registry, unit);
     http_json_set_if_true(json, "retried", batch_retries(item));
     if (item->stays_paused && rollout != NULL)
         http_json_set_nonzero(json, "pausedAt", rollout->changed_wall_ms);

@@ -106,6 +106,8 @@ static json_t *revision_json(const struct api_request *request, const struct reg
     http_json_set_text_or_empty(json, "state", state_word(revision));
     http_json_set_text_or_empty(json, "reason", revision->reason);
     json_object_set_new(json, "failed", failed_json(request, unit, revision));
+    http_json_set_if_true(json, "takenAlong", rollout_group_took_along(unit, revision));
+    http_json_set_if_true(json, "automatic", revision_is_automatic_rollback(revision));
     json_object_set_new(json, "healthy", json_boolean(revision->healthy));
     http_json_set_text_or_empty(json, "user", revision->user);
     http_json_set_text_or_empty(

@@ -262,28 +262,13 @@ static void advise_on_writers(const struct unit_changes *changes, struct unit_ch
 
 /* ---- advice ---- */
 
-/* Another unit of the application with data that has not the same moment; NULL: there is none. */
-static const char *find_other_data(const struct unit_changes *changes, const struct unit_change *change)
-{
-    _cleanup_(name_set_done) struct name_set tied = {0};
-
-    find_tied(changes, change->name, &tied);
-    CHANGES_FOREACH (other, changes)
-        if (change->set != 0 && other->set == change->set && other->requirements != NULL &&
-            registry_is_sticky(changes->registry, other->requirements) && !name_set_has(&tied, other->name) &&
-            !state_writes(&other->requirements->state, &change->requirements->state.written))
-            return other->name;
-    return NULL;
-}
-
 /* The advice comes with the revision that asks for the mirror or the failover, and not with each later one.
- */
+ * For an application, "apply" ends with what the loss of a host costs (scenarios/survival.h). */
 int check_mirror_advice(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
     const struct mirror_rules *rules = &change->requirements->mirror,
                               *before = change->before != NULL ? &change->before->requirements->mirror : NULL;
     _cleanup_(freep) char *limit = NULL, *lease = NULL;
-    const char *other;
     uint64_t ms;
 
     if (change_is_new(change) && has_mirror(changes) &&
@@ -293,18 +278,12 @@ int check_mirror_advice(struct unit_changes *changes, struct unit_change *change
         return 0;
     limit = duration_format(rules->max_loss_ms);
     lease = duration_format(scheduler_ttl_ms(changes->scheduler) - scheduler_ttl_ms(changes->scheduler) / 10);
-    if (rules->max_loss_ms > 0 && (before == NULL || before->max_loss_ms == 0))
+    if (change->set == 0 && rules->max_loss_ms > 0 && (before == NULL || before->max_loss_ms == 0))
         change_warn(
             change,
             "an automatic failover loses the writes of up to %s; and the unit stops, with those tied to it, "
             "while its host reaches no leader for %s",
             limit, lease);
-    other = before == NULL || before->interval_ms == 0 ? find_other_data(changes, change) : NULL;
-    if (other != NULL)
-        change_warn(change,
-                    "after a failover, its data is older than that of %s; if the two must agree, tie them by "
-                    "MachineOf=",
-                    other);
     if (duration_parse(unit_file_last(change_file(change), "Service", "WatchdogSec"), &ms, NULL) == 0 &&
         ms > 0 && ms < WATCHDOG_MIN_MS)
         change_warn(

@@ -273,8 +273,7 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
     }
     time = duration_format(watch_ms);
     watch->due_ms = watch->up_ms + watch_ms;
-    set_state(watch, INSTANCE_STARTING,
-              xasprintf("it must run for %s to count as healthy (UpdateWatchSec=)", time));
+    set_state(watch, INSTANCE_STARTING, xasprintf("it must run for %s to count as healthy", time));
 }
 
 static void set_not_serving(const struct scheduler *scheduler, const struct instance *instance,

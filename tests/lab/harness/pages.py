@@ -69,15 +69,17 @@ VARIABLE = [
     (r"\b[0-9a-f]{7,}\b", "ID"),
     (r"\b(change|index|term) \d+", "POSITION"),
     (r"@\d+(?=\.service (active on|moves from))", "@N"),  # Which replica moves depends on the choice of hosts.
+    (r"(?<=ed on )node\d(, node\d)+", "HOST"),  # Replicas may share a host.
     (r"\bnode\d\b", "HOST"),
     (r"\b10\.(77|96)\.\d+\.\d+\b", "ADDRESS"),
     (r"(\b\d+(\.\d+)? ?(us|ms|s|min|h|days?)\b ?)+", "DURATION "),
     (r"\b\d+(\.\d+)?([KMGT]\b|%)|\b\d+\.\d+\b", "AMOUNT"),
     (r"[ \t]+", " "),
 ]
-# Which details a progress line catches depends on timing, and so does the part of a journal that is shown after a failure.
-PROGRESS = re.compile(r"(?P<step>\S+\.\w+: \d+ of \d+ [^;]*)(;.*)?")
-SLOW_JOB = re.compile(r"\S+: in progress on .*|\S+ waits: the run has ended; recording its result")
+# Whether a wait gets a line depends on timing, and so does the part of a journal that is shown after a failure.
+PROGRESS = re.compile(r"\S+ after \d+s: .*")
+SLOW_JOB = re.compile(r"\S+: (starting|stopping) on .*|\S+: waiting for \S+ to carry out the change"
+                      r"|\S+ waits: the run has ended; recording its result")
 JOURNAL = re.compile(r"\w{3} [ \d]\d \d\d:\d\d:\d\d node\d .*")
 
 
@@ -151,17 +153,13 @@ def start_script(host: Host, script: str) -> None:
 
 
 def shortened(output: str) -> str:
-    """Keeps only the last progress line of each step."""
-    lines = output.splitlines()
-    steps = [found["step"] if (found := PROGRESS.fullmatch(line)) else None for line in lines]
-    return "".join(f"{line}\n" for i, line in enumerate(lines) if steps[i] is None or steps[i] not in steps[i + 1:])
+    """Without the lines of waits that last. A reader's terminal redraws its rows instead."""
+    return "".join(f"{line}\n" for line in output.splitlines() if not PROGRESS.fullmatch(line))
 
 
 def essence(output: str) -> Counter[str]:
     """The lines without ids, times and the choice of hosts, in any order: their order depends on that choice."""
-    lines = [line for line in output.splitlines() if not JOURNAL.fullmatch(line) and not SLOW_JOB.fullmatch(line)]
-    progress = {re.sub(r"\d+ of", "N of", found["step"]) for found in map(PROGRESS.fullmatch, lines) if found}
-    output = "\n".join([*progress, *(line for line in lines if not PROGRESS.fullmatch(line))])
+    output = "\n".join(line for line in output.splitlines() if not JOURNAL.fullmatch(line) and not SLOW_JOB.fullmatch(line))
     for pattern, word in VARIABLE:
         output = re.sub(pattern, word, output)
     return Counter(line.strip() for line in output.splitlines() if line.strip())

@@ -28,7 +28,7 @@ static void test_status_of_a_start(void **state)
     assert_string_equal(outcome_of(&w, "x.service"), "waiting");
     assert_string_equal(reason_of(&w, "x.service"), "assigned to host-a; waiting for its first report");
     reports(&w, "a", "x.service", "activating");
-    assert_string_equal(reason_of(&w, "x.service"), "in progress on host-a (activating/dead)");
+    assert_string_equal(reason_of(&w, "x.service"), "starting on host-a");
     session_ends(&w, "a");
     user_submits(&w, "x.service", OTHER, LAUNCHED);
     assert_string_equal(reason_of(&w, "x.service"), "host-a does not respond at the moment");
@@ -44,7 +44,7 @@ static void test_status_of_a_start(void **state)
     assert_non_null(strstr(reason_of(&w, "x.service"), "start result \"timeout\""));
     user_restarts(&w, "x.service");
     assert_string_equal(reason_of(&w, "x.service"),
-                        "in progress on host-a (about to start again after a failure)");
+                        "about to start again on host-a after a failure");
     user_loads(&w, "x.service");
     reports(&w, "a", "x.service", "inactive");
     assert_string_equal(outcome_of(&w, "x.service"), "loaded");
