@@ -326,8 +326,10 @@ static void end_rollout(struct rollout_follower *f, const char *name, const json
     const bool healthy = reason[0] == '\0' || ctl_api_flag(rollout, "healthy");
 
     if (streq(ctl_api_text(rollout, "state"), "paused")) {
+        _cleanup_(freep) char *outcome = rollout_words_paused(rollout);
+
         end_paused(f, name, rollout);
-        fail(f, name, rollout_words_paused(rollout), reason);
+        fail(f, name, outcome, reason);
         return;
     }
     tell_failed(f, rollout);

@@ -66,14 +66,20 @@ char *rollout_words_hosts(struct ctl *ctl, const json_t *rollout)
     return xasprintf(" on %s", list);
 }
 
-const char *rollout_words_paused(const json_t *rollout)
+char *rollout_words_paused(const json_t *rollout)
 {
-    const json_t *failed = json_object_get(rollout, "failed");
+    const json_t *instances = json_object_get(rollout, "units");
+    const char *word = json_array_size(json_object_get(rollout, "failed")) > 0 ? "failed" : "paused";
+    size_t older = 0;
 
-    if (json_array_size(failed) == 0)
-        return "paused";
-    JSON_FOREACH (instance, failed)
-        if (!ctl_api_flag(instance, "keepsOlder"))
-            return "failed";
-    return "failed; the previous revision keeps running";
+    JSON_FOREACH (instance, instances)
+        if (ctl_api_flag(instance, "keepsOlder") ||
+            (!ctl_api_flag(instance, "updated") && streq(ctl_api_text(instance, "state"), "healthy")))
+            older++;
+    if (older == 0)
+        return xstrdup(word);
+    if (older == json_array_size(instances))
+        return xasprintf("%s; the previous revision keeps running", word);
+    return xasprintf("%s; the previous revision keeps running in %zu of %zu instances", word, older,
+                     json_array_size(instances));
 }

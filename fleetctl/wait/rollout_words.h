@@ -12,5 +12,5 @@ char *rollout_words_step(const struct rows *rows, const json_t *rollout, bool is
 /* " on node1, node2", " on 7 hosts" or "". The caller owns the text. */
 char *rollout_words_hosts(struct ctl *ctl, const json_t *rollout);
 
-/* For a paused rollout. */
-const char *rollout_words_paused(const json_t *rollout);
+/* For a paused rollout: whether it has failed, and what still runs. The caller owns the text. */
+char *rollout_words_paused(const json_t *rollout);

@@ -24,7 +24,7 @@
 struct row {
     enum row_state state;
     char *step, *outcome; /* NULL: it has none yet. */
-    bool has_waited;
+    bool has_waited;      /* For its outcome. Only then does that have a time. */
     uint64_t end_ms;
     uint64_t told_ms; /* Of its last line in rows_tell(). */
     bool is_step_told;
@@ -56,7 +56,7 @@ void rows_wait(struct rows *rows, const char *unit, const char *step)
     _cleanup_(freep) char *before = xstrdup(row->step ?: "");
 
     row->state = ROW_WAITING;
-    row->has_waited = true;
+    row->has_waited = row->has_waited || row->outcome == NULL;
     if (step[0] == '\0')
         return;
     set_text(&row->step, step);
@@ -153,7 +153,8 @@ static char *render_row(const struct shown_row *shown, size_t title_width, bool 
     const bool waits = row->state == ROW_WAITING;
     const char *color = screen->has_color ? color_of(row) : NULL;
     _cleanup_(freep) char *title = cut(shown->title, title_width), *line = NULL,
-                          *time = row->has_waited ? time_text(waits ? now_ms : row->end_ms) : xstrdup("");
+                          *time = (waits || row->has_waited) ? time_text(waits ? now_ms : row->end_ms)
+                                                             : xstrdup("");
     _cleanup_(strbuf_done) struct strbuf whole = {0};
 
     strbuf_addf(&whole, "%s%*s", title, (int)(title_width - text_width(title)), "");
@@ -193,7 +194,7 @@ void rows_render(const struct rows *rows, uint64_t now_ms, const struct rows_scr
             continue;
         all[count] = (struct shown_row){row, rows_title(rows, name_map_name(row))};
         title_width = MAX(title_width, text_width(all[count].title));
-        has_times = has_times || row->has_waited;
+        has_times = has_times || row->has_waited || row->state == ROW_WAITING;
         hidden[row->state]++;
         count++;
     }
