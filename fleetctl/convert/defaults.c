@@ -98,7 +98,7 @@ void defaults_read_text(struct draft *d, struct position at, const char *what, c
 }
 
 /* Podman has no uid= and gid=, but "U" gives the directory to the container's user. Docker copies none of the
- * image's files. */
+ * image's files, and has noexec by default. */
 void defaults_add_tmpfs(struct draft *d, struct position at, const char *text)
 {
     struct project *p = d->project;
@@ -120,6 +120,8 @@ void defaults_add_tmpfs(struct draft *d, struct position at, const char *text)
                        matches_any(option, "?id=*") ? "set user to its uid and gid, or write mode=1777"
                                                     : "remove it");
     name_set_add(&d->targets, target);
+    if (strcasestr(options, "exec,") == NULL)
+        options = project_text(p, "%snoexec,", options);
     if (target[0] != '\0')
         draft_add_text(d, at, "Tmpfs",
                        project_text(p, "%s:%s%snotmpcopyup", target, options, is_owned ? "U," : ""));

@@ -777,7 +777,7 @@ def test_convert_prints_a_strangers_text_as_text(b: Bench) -> None:
 def test_convert_reads_modes_as_people_and_compose_write_them(b: Bench) -> None:
     for given, mode in (("1777", "1777"), ("1023", "1777"), ("288", "440"), ("440", "440"), ("0o511", "511"), ("511", "777")):
         files, _ = convert(b, f"{WEB}    volumes: [{{type: tmpfs, target: /a, tmpfs: {{mode: {given}}}}}]")
-        has(files["shop-web.container"], f"Tmpfs=/a:rw,mode={mode},notmpcopyup")
+        has(files["shop-web.container"], f"Tmpfs=/a:rw,mode={mode},noexec,notmpcopyup")
 
 
 def test_import_and_the_options_of_exec_need_a_new_cluster(b: Bench) -> None:
