@@ -331,3 +331,33 @@ def test_random_edits_keep_data_or_are_refused(cluster: Cluster) -> None:
         old = new
     print(dict(counts))
     assert min(counts["refused"], counts["applied"]) >= 8, counts
+
+
+@lab_test(tier="long", hosts=2, deadline_s=600)
+def test_what_cannot_work_is_refused_before_any_change(cluster: Cluster) -> None:
+    image = with_addresses(cluster).push("web:1", Image("web"))
+    project = Project(cluster, "shop", {"db": service(image, volumes=["rows:/data"]), "web": service(image, ports=["80:8080"])},
+                      volumes={"rows": {"external": True}})
+    web = project.file["services"]["web"]
+    as_person = f"script -qec '{APPLY}' /dev/null"
+    for host in cluster.hosts:
+        prepare(host)
+    project.run("fleetctl add --now publish")
+
+    def refuse(script: str, *parts: str) -> None:
+        project.run(script, 1, *parts)
+        assert "shop-" not in project.run("fleetctl list-unit-files")
+
+    for script in (APPLY, "fleetctl verify compose.yaml"):
+        refuse(script, 'x-fleet: {Publish: "https://example.com 8080"}')
+    web["x-fleet"] |= {"Publish": "http://shop.test 8080", "MachineMetadata": "disk=none"}
+    refuse(APPLY, "service web: shop-web.service would have no machine")
+    del web["x-fleet"]["MachineMetadata"]
+    refuse(as_person, "no machine has data in the external volume rows", "fleetctl import")
+    project.run(f"{APPLY} --dry-run", 0, "no machine has data in the external volume rows")
+
+    home = cluster.hosts[1]
+    home.run(["sh", "-c", "podman volume create rows && echo row >$(podman volume inspect -f '{{.Mountpoint}}' rows)/table"])
+    project.file["services"]["db"]["x-fleet"]["MachineID"] = home.name
+    assert "external volume" not in project.run(as_person, 0, "http://shop.test")
+    project.run("fleetctl exec shop-db cat /data/table", 0, "row")
