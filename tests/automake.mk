@@ -158,7 +158,7 @@ EXTRA_DIST += tests/promises.md tests/sim/README.md tests/data
 
 # The lab: hosts with real systemd on one machine, and the scenarios that run there (tests/lab/README.md).
 EXTRA_DIST += tests/lab/README.md $(srcdir)/tests/lab/*.py $(srcdir)/tests/lab/harness/*.py tests/lab/harness/clock.c \
-	tests/lab/harness/faults.c tests/lab/software tests/lab/year tools
+	tests/lab/harness/faults.c tests/lab/like_docker tests/lab/software tests/lab/year tools
 
 # Loaded into fleetd by LD_PRELOAD. Without the sanitizers: they want to be loaded first. Python would take a faults.so for
 # the module faults, where the sources are built in their own folder.

@@ -23,8 +23,8 @@ TIERS = (
     "long",  # Only the part of its topic. A new test belongs here, unless there is a reason for another tier.
 )
 # "./tools/check --long=lab-TOPIC" runs a topic, and "--long=help" describes them. Compose, containers and streams run on Debian 13.
-TOPICS = ("applications", "automation", "compose", "consensus", "containers", "dashboard", "faults", "features", "observing",
-          "packages", "publishing", "speed", "streams", "survive", "upgrades", "vms", "year")
+TOPICS = ("applications", "automation", "compose", "consensus", "containers", "dashboard", "faults", "features", "like-docker",
+          "observing", "packages", "publishing", "speed", "streams", "survive", "upgrades", "vms", "year")
 
 
 class NotHere(Exception):
