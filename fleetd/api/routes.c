@@ -199,7 +199,7 @@ static const struct route routes[] = {
     {"plan", COLLECTION,
      .methods = {{"POST", PKI_ROLE_VIEWER, API_WAIT, api_plan_begin, api_plan_start, SCOPE_NONE}}},
     {"survival", ITEM,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_survival_get, SCOPE_HANDLER}}},
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, leader_only, api_survival_get, SCOPE_HANDLER}}},
     {"usage", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, NULL, api_usage_get, SCOPE_NONE}},
      .grant = GRANT_METRICS},
     {"cluster", COLLECTION,
