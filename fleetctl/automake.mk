@@ -95,6 +95,9 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/applications/list.c \
 	fleetctl/applications/purge.c fleetctl/applications/purge.h \
 	fleetctl/applications/report.c fleetctl/applications/report.h \
+	fleetctl/applications/screen.c fleetctl/applications/screen.h \
+	fleetctl/applications/screen_texts.c fleetctl/applications/screen_texts.h \
+	fleetctl/applications/status.c fleetctl/applications/status.h \
 	fleetctl/events/cursor_file.c fleetctl/events/cursor_file.h \
 	fleetctl/events/events.c \
 	fleetctl/events/output.c fleetctl/events/output.h \
@@ -187,6 +190,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/mirrors/mirrors.c fleetctl/mirrors/mirrors.h \
 	fleetctl/notices/notices.c fleetctl/notices/notices.h \
 	fleetctl/verbs/list-data.c \
+	fleetctl/overview/problem_text.c fleetctl/overview/problem_text.h \
 	fleetctl/overview/problems.c fleetctl/overview/problems.h \
 	fleetctl/overview/unfit.c fleetctl/overview/unfit.h \
 	fleetctl/plan/plan.c fleetctl/plan/plan.h \

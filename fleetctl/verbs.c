@@ -403,12 +403,14 @@ const struct verb verbs[] = {
     {"start", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines and start them", CREATE_DETAIL, 1, ANY,
      "No units given", CREATE WAIT "label", .run = verb_start, .use = APPLICATION_CHANGE,
      .examples = {"start hello.service", "start web@1 web@2"}},
-    {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of units or of the cluster",
+    {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of an application, units or the cluster",
      "Like \"systemctl status -l\", for every machine that has the units, with 10 journal entries by "
-     "default. Exits with 3 if a unit is not active on all its machines. Without a unit, shows the status of "
+     "default. Exits with 3 if a unit is not active on all its machines. APP/ shows an application on one "
+     "screen: whether its URLs serve, its release, whether it survives the loss of a host, its data, "
+     "services and problems; --full adds each unit. Without a unit, shows the status of "
      "the cluster and its problems.",
      0, ANY, NULL, "full output lines ssh-port:unlisted label", .run = verb_status,
-     .examples = {"status", "status web@1"}},
+     .examples = {"status shop/", "status web@1"}},
     {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and keep them on their machines", NULL, 1, ANY,
      "No units given", WAIT "label", .run = verb_stop, .use = APPLICATION_STOP, .examples = {"stop shop/"}},
     {"submit", VERBS_APPLICATIONS, "UNIT...", "Store unit files without placing the units", CREATE_DETAIL, 1,

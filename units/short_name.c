@@ -23,3 +23,13 @@ char *unit_short_name(const char *unit, const char *application)
         size -= strlen(".service");
     return xstrndup(unit, size);
 }
+
+char *unit_service_name(const char *unit, const char *application)
+{
+    char *name = unit_short_name(unit, application), *type = strrchr(name, '.');
+
+    if (type != NULL && !str_has_suffix(unit, ".service"))
+        *type = '\0';
+    name[strcspn(name, "@")] = '\0';
+    return name;
+}

@@ -9,6 +9,7 @@ paths:
       x-releaser: true
       parameters:
         - {name: name, in: query, schema: {type: string}, description: "Only those with this name or ID."}
+        - {name: units, in: query, schema: {type: string, enum: ["yes"]}, description: "Also list units and triggered. Since 3.3.0."}
         - {$ref: pageSize}
         - {$ref: nextPageToken}
         - {$ref: stale}
@@ -32,6 +33,24 @@ paths:
       parameters: [$ref: stale]
       responses:
         200: {description: "Its parts.", schema: {$ref: ApplicationParts}}
+        404: {$ref: Failure, description: "No application has this ID."}
+
+  /fleet/v1/application-status/{id}:
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: getApplicationStatus
+      summary: Read whether an application's site serves, with its release, services, data and problems
+      description: Since 3.3.0. Only the leader responds. A releaser gets its own units, and of each problem only the summary.
+      x-role: viewer
+      x-releaser: true
+      parameters:
+        - name: probe
+          in: query
+          schema: {type: string, enum: ["yes"]}
+          description: Request up to 64 URLs through a proxy, and wait 5 s for each. Nothing is recorded. Needs feature level 15.
+      responses:
+        200: {description: "The status.", schema: {$ref: ApplicationStatus}}
         404: {$ref: Failure, description: "No application has this ID."}
 
 components:
@@ -65,10 +84,84 @@ components:
         active: {$ref: Count}
         instances: {$ref: ConditionCounts, description: "Only in GET /overview."}
         urls: {type: array, items: {$ref: PublishedURL}}
+        units: {$ref: Strings, description: "Only with units=yes: as in ApplicationParts."}
+        triggered: {$ref: Strings}
         notices:
           type: array
           description: For each topic, the newest notice in the worst state, with the oldest lastGood of all. Absent if there is none.
           items: {$ref: Notice}
+
+    ApplicationStatus:
+      type: object
+      required: [name, id, state, reason, urls, services, data]
+      description: The members without a description are those of Application.
+      properties:
+        name: {type: string}
+        id: {type: string}
+        directory: {type: string}
+        repository: {type: string}
+        state: {type: string, enum: [degraded, unknown, changing, running, finished, stopped]}
+        reason: {type: string}
+        addOn: {type: string}
+        unitCount: {$ref: Count}
+        wanted: {$ref: Count}
+        active: {$ref: Count}
+        notices: {type: array, items: {$ref: Notice}}
+        site: {type: string, enum: [up, down, partly-down, stopped, unknown], description: "Of all URLs. Absent if there is none."}
+        urls: {type: array, items: {$ref: JudgedURL}}
+        release: {$ref: Release, description: "The newest one."}
+        lastGoodRelease: {$ref: Release, description: "The newest one that is in effect and done, if that is another one."}
+        services: {type: array, items: {$ref: ApplicationService}, description: "At most 200."}
+        servicesLeftOut: {$ref: Count}
+        data: {type: array, items: {$ref: Mirror}, description: "The first 200 units with a home."}
+        problems: {type: array, items: {$ref: Problem}, description: "Up to 100 of its units, and of the machines that have these or their data."}
+        problemsLeftOut: {$ref: Count}
+
+    JudgedURL:
+      type: object
+      required: [url, service, state, certificate, verdict]
+      description: The members without a description are those of PublishedURL.
+      properties:
+        url: {type: string}
+        service: {type: string}
+        state: {$ref: DeliveryState}
+        certificate: {type: string, enum: [valid, pending, expired, none]}
+        certificateEnd: {type: integer}
+        reason: {type: string}
+        stopped: {type: boolean, description: "No unit that publishes it is to run."}
+        instanceCount: {$ref: Count, description: "The active instances of its service."}
+        verdict: {type: string, enum: [up, down, stopped, unknown], description: "Without a probe, it follows from the states."}
+        why: {type: string, description: "The cause. Of a URL that is up: what it still lacks."}
+        probe:
+          type: object
+          description: As an item of POST /urls.
+          properties:
+            result: {type: string, enum: [served, failed, open, unknown, skipped]}
+            reason: {type: string}
+            status: {type: integer}
+            timedOut: {type: boolean}
+            loop: {type: boolean}
+            own: {type: boolean}
+            slow: {type: boolean, description: "The page is known to be slow, so a timeout says nothing."}
+
+    ApplicationService:
+      type: object
+      required: [name, unit, kind, state, reason, wanted, active, restarts, hosts, hostCount]
+      description: A template with its replicas, or a service with the timer, socket or path unit of its name.
+      properties:
+        name: {type: string, description: "Without the application's prefix and the type."}
+        unit: {type: string}
+        kind: {type: string, enum: [service, job, timer]}
+        state: {$ref: UnitCondition, description: "The worst one of its units."}
+        reason: {type: string}
+        wanted: {$ref: Count}
+        active: {$ref: Count}
+        restarts: {$ref: Count}
+        hosts: {$ref: Strings, description: "Up to ten host names."}
+        hostCount: {$ref: Count}
+        problem: {type: string, enum: [error, warning], description: "The worst severity among the problems of its units."}
+        image: {type: string}
+        built: {type: boolean, description: "The image comes with the unit, instead of from a registry."}
 
     ApplicationParts:
       type: object

@@ -355,6 +355,8 @@ components:
       required: [unit, home, homeID, mirror, mirrorID, state, hasCopy, ageSeconds, failover, lossSeconds, reason, fault, pauseMs, doneBytes, totalBytes]
       properties:
         unit: {type: string}
+        service: {type: string, description: "Only in an ApplicationStatus: the unit without the application's prefix."}
+        notices: {type: array, items: {$ref: Notice}, description: "Only in an ApplicationStatus: those about the unit, such as its backup."}
         home: {type: string, description: "The host name."}
         homeID: {type: string}
         mirror: {type: string, description: "The host name, or empty."}

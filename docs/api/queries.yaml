@@ -182,6 +182,8 @@ components:
         quotedMachineID: {type: string, description: "The machine whose error the reason quotes; otherwise empty."}
         lastRun: {$ref: Run, description: "For a finished job."}
         mirror: {$ref: Mirror, description: "For a sticky unit that has a home."}
+        problems: {type: array, items: {$ref: Problem}, description: "Up to ten of the unit and its template, and the errors of its machine and its home. Since 3.3.0."}
+        problemsLeftOut: {$ref: Count}
         machinesLeftOut: {$ref: Count}
         machines:
           type: array

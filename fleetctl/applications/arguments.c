@@ -43,10 +43,12 @@ static enum repository_match match_repository(const json_t *application, const c
 
 /* Appends the applications of the directory 'path' in the repository with these marks. If 'marks' is NULL,
  * appends all whose directory ends like 'path'. */
-static int find(struct ctl *ctl, const char *path, const char *marks, json_t *found, struct err *err)
+static int find(struct ctl *ctl, const char *path, const char *marks, enum application_use use, json_t *found,
+                struct err *err)
 {
     _cleanup_(freep) char *wanted = normalize(path), *name = ctl_api_escape(strrchr(wanted, '/') + 1),
-                          *resource = xasprintf("applications?name=%s", name);
+                          *resource = xasprintf("applications?name=%s%s", name,
+                                                use == APPLICATION_READ ? "&units=yes" : "");
     _cleanup_(json_decrefp) json_t *all = NULL;
     const int r = ctl_read_all(ctl, resource, "applications", true, &all, err);
 
@@ -160,17 +162,20 @@ static int resolve(struct ctl *ctl, const char *arg, enum application_use use)
     _cleanup_(freep) char *id = NULL, *path = NULL;
     _cleanup_(json_decrefp) json_t *found = json_array(), *application = NULL;
     struct err err = {0};
-    int r = local != NULL ? find(ctl, local, marks, found, &err) : 0;
+    int r = local != NULL ? find(ctl, local, marks, use, found, &err) : 0;
 
     if (r == 0 && json_array_size(found) == 0)
-        r = find(ctl, arg, NULL, found, &err);
+        r = find(ctl, arg, NULL, use, found, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving application %s", arg);
     if (json_array_size(found) != 1)
         return refuse(arg, found);
     id = ctl_api_escape(ctl_api_text(json_array_get(found, 0), "id"));
     path = xasprintf("applications/%s", id);
-    r = ctl_read(ctl, path, &application, &err);
+    if (json_object_get(json_array_get(found, 0), "units") != NULL)
+        application = json_object();
+    else
+        r = ctl_read(ctl, path, &application, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving application %s", arg);
     json_object_update(application, json_array_get(found, 0));

@@ -14,7 +14,8 @@ enum application_use { APPLICATION_READ, APPLICATION_CHANGE, APPLICATION_STOP, A
 bool application_is_argument(const char *arg);
 
 /* Reads the applications among 'args' into ctl->applications: the members of GET /applications and of
- * /applications/ID, with "units" and "triggered" as objects by name. Prints errors, and returns an enum
+ * /applications/ID, with "units" and "triggered" as objects by name. With APPLICATION_READ, the other members
+ * of /applications/ID may be absent. Prints errors, and returns an enum
  * ctl_exit. A local directory that only has the application's name gets a warning, or is refused if 'use'
  * could do harm. */
 int applications_resolve(struct ctl *ctl, const struct strlist *args, enum application_use use);

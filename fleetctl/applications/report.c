@@ -9,26 +9,6 @@
 #include "fleetctl/output/output.h"
 #include "units/requirements.h"
 
-int applications_report_states(const struct ctl *ctl)
-{
-    int code = CTL_EXIT_DONE;
-    const char *arg;
-    json_t *application;
-
-    json_object_foreach (ctl->applications, arg, application) {
-        const char *state = ctl_api_text(application, "state"), *reason = ctl_api_text(application, "reason");
-
-        if (!streq(state, "running"))
-            code = CTL_EXIT_NOT_ACTIVE;
-        if (ctl->options.output != OUTPUT_TEXT)
-            continue;
-        putchar('\n');
-        print_line("Application %s is %s%s%s", ctl_api_text(application, "name"), state,
-                   reason[0] != '\0' ? ": " : "", reason);
-    }
-    return code;
-}
-
 static bool is_hosts(const json_t *data)
 {
     const char *name = ctl_api_text(data, "name");

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The lines of "status" and "destroy" about the applications among their arguments. */
+/* The lines of "destroy" about the applications among its arguments. */
 #pragma once
 
 #include "fleetctl/ctl.h"
-
-/* Prints the states, unless the output is JSON. Returns CTL_EXIT_DONE if all applications are running. */
-int applications_report_states(const struct ctl *ctl);
 
 /* This member is true in the data and credentials of ctl->applications that "destroy --purge" deletes. */
 #define APPLICATION_PURGE_KEY "purge"

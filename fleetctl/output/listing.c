@@ -220,14 +220,7 @@ bool listing_shows(const struct ctl *ctl, const struct listing *l, const char *n
 /* The width that a table must fit into; SIZE_MAX: any. */
 static size_t terminal_width(const struct ctl *ctl)
 {
-    const char *variable = getenv("COLUMNS");
-    size_t lines, columns = variable != NULL ? strtoul(variable, NULL, 10) : 0;
-
-    if (ctl->options.full || !isatty(STDOUT_FILENO))
-        return SIZE_MAX;
-    if (columns == 0)
-        terminal_size(&lines, &columns);
-    return columns;
+    return ctl->options.full ? SIZE_MAX : terminal_output_width();
 }
 
 static void print_fitted(const struct ctl *ctl, const struct table *t, const char *omitted)

@@ -133,6 +133,18 @@ void terminal_size(size_t *ret_lines, size_t *ret_columns)
     *ret_columns = size.ws_col;
 }
 
+size_t terminal_output_width(void)
+{
+    const char *variable = getenv("COLUMNS");
+    size_t lines, columns = variable != NULL ? strtoul(variable, NULL, 10) : 0;
+
+    if (!isatty(STDOUT_FILENO))
+        return SIZE_MAX;
+    if (columns == 0)
+        terminal_size(&lines, &columns);
+    return columns;
+}
+
 /* How many bytes of a line of valid UTF-8 have so many characters. */
 static size_t cut(const char *line, size_t size, size_t columns)
 {

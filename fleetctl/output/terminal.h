@@ -28,5 +28,8 @@ int terminal_key(uint64_t ms);
 /* How many lines and columns there are now. */
 void terminal_size(size_t *ret_lines, size_t *ret_columns);
 
+/* The columns that text may fill: $COLUMNS, or those of the terminal. SIZE_MAX: standard output is none. */
+size_t terminal_output_width(void);
+
 /* Replaces what the terminal shows. Cuts what has no room. */
 void terminal_draw(const char *text);

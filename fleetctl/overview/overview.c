@@ -355,11 +355,40 @@ static void print_mirrors(struct ctl *ctl)
     print_rows("Data", &rows, ROWS_MAX);
 }
 
+/* "wiki/ (degraded), shop/". An add-on is named only if it is degraded. */
+static void print_applications(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *list = NULL;
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *joined = NULL;
+    const char *example = NULL;
+
+    if (ctl_read_all(ctl, "applications", "applications", true, &list, NULL) < 0)
+        return;
+    for (int is_well = 0; is_well <= 1; is_well++)
+        JSON_FOREACH (application, list) {
+            const char *name = ctl_api_text(application, "name"), *state = ctl_api_text(application, "state");
+            const bool is_plain = streq(state, "running") || ctl->stale;
+
+            if (!streq(state, "degraded") != is_well ||
+                (is_well && json_object_get(application, "addOn") != NULL))
+                continue;
+            strlist_take(&names, is_plain ? xasprintf("%s/", name) : xasprintf("%s/ (%s)", name, state));
+            example = example ?: name;
+        }
+    if (example == NULL)
+        return;
+    joined = join(&names);
+    print_line("       Apps: %s", joined);
+    print_line("%13sfor URLs, release and data: fleetctl status %s/", "", example);
+}
+
 static void print_lists(struct ctl *ctl, const struct overview *o)
 {
     print_machines(o);
     print_voters(ctl, o);
     print_unit_counts(o);
+    print_applications(ctl);
     print_templates(o);
     print_restarted(o);
     print_waiting(ctl, o);

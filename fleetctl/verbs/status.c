@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* status: prints the units' state from systemd on each of their machines, in the layout of "systemctl
- * status -l". Uses the API, not SSH. */
+ * status -l". Uses the API, not SSH. An application gets one screen (fleetctl/applications/screen.h). */
 #include <config.h>
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "base/utf8.h"
 #include "fleetctl/applications/arguments.h"
-#include "fleetctl/applications/report.h"
+#include "fleetctl/applications/screen.h"
+#include "fleetctl/applications/status.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/unit_questions.h"
 #include "fleetctl/client/old_texts.h"
@@ -22,8 +24,10 @@
 #include "fleetctl/output/journal_line.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/terminal.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/overview/overview.h"
+#include "fleetctl/overview/problem_text.h"
 #include "fleetctl/verbs.h"
 #include "units/active_state.h"
 #include "units/name.h"
@@ -80,7 +84,8 @@ static void print_loaded(const json_t *unit)
     putchar('\n');
 }
 
-static void print_active(const json_t *unit)
+/* systemd knows nothing of the cluster's problems, and its "running" would hide them. */
+static void print_active(const json_t *unit, size_t problem_count)
 {
     _cleanup_(freep) char *active = plain(unit, "activeState"), *sub = plain(unit, "subState"),
                           *result = plain(unit, "result");
@@ -92,7 +97,9 @@ static void print_active(const json_t *unit)
         since_text(ctl_api_number(unit, streq(active, "deactivating") ? "activeExitTimestamp" : stamp));
 
     printf("     Active: %s", active[0] != '\0' ? active : "unknown");
-    if (sub[0] != '\0' && !streq(sub, active))
+    if (streq(sub, "running") && problem_count > 0)
+        printf(" (with %zu problem%s)", problem_count, problem_count == 1 ? "" : "s");
+    else if (sub[0] != '\0' && !streq(sub, active))
         printf(" (%s)", sub);
     if (result[0] != '\0' && !streq(result, "success"))
         printf(" (Result: %s)", result);
@@ -246,6 +253,32 @@ static void print_fleet(const json_t *answer, const json_t *machine)
         printf("  Last exit: %s\n", last_exit);
 }
 
+/* A problem stands with its machine, or else with the first one. 'machine' NULL: the unit has none. */
+static json_t *problems_at(const json_t *answer, const json_t *machine)
+{
+    const json_t *machines = json_object_get(answer, "machines");
+    json_t *list = json_array();
+
+    JSON_FOREACH (problem, json_object_get(answer, "problems"))
+        if ((ctl_api_find(machines, "machineID", ctl_api_text(problem, "machineID"))
+                 ?: json_array_get(machines, 0)) == machine)
+            json_array_append(list, (json_t *)problem);
+    return list;
+}
+
+static void print_problems(const json_t *answer, const json_t *machine)
+{
+    _cleanup_(json_decrefp) json_t *problems = problems_at(answer, machine);
+
+    JSON_FOREACH (problem, problems) {
+        _cleanup_(freep) char *text = problem_text(problem), *advice = problem_advice_text(problem);
+
+        print_line("%11s: %s", problem_label(problem), text);
+        if (ctl_api_text(problem, "advice")[0] != '\0')
+            print_line("%13s%s", "", advice);
+    }
+}
+
 static void print_image(const json_t *answer)
 {
     _cleanup_(freep) char *image = plain(answer, "image"), *digest = plain(answer, "imageDigest"),
@@ -292,11 +325,12 @@ static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *m
     const json_t *unit = json_object_get(machine, "unit");
     const char *hash = ctl_api_text(json_object_get(machine, "fleet"), "hash");
     _cleanup_(freep) char *status = plain(unit, "statusText");
+    _cleanup_(json_decrefp) json_t *problems = problems_at(answer, machine);
 
     print_head(ctl, answer, machine, unit);
     print_loaded(unit);
     print_list(unit, "dropInPaths", "Drop-In");
-    print_active(unit);
+    print_active(unit, json_array_size(problems));
     print_trigger(unit);
     print_list(unit, "triggeredBy", "TriggeredBy");
     print_list(unit, "triggers", "Triggers");
@@ -305,6 +339,7 @@ static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *m
     if (hash[0] == '\0' || streq(hash, ctl_api_text(answer, "hash")))
         print_image(answer);
     print_fleet(answer, machine);
+    print_problems(answer, machine);
     print_data(answer);
     print_end(unit);
     if (ctl_api_number(unit, "mainPID") > 0)
@@ -362,6 +397,7 @@ static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *
     if (has(answer, "release"))
         print_image(answer);
     print_fleet(answer, NULL);
+    print_problems(answer, NULL);
     print_data(answer);
     printf("   Last run: %lld, %s%s%s%s\n", (long long)ctl_api_number(run, "run"), result,
            why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
@@ -415,15 +451,20 @@ static void print_unit(struct ctl *ctl, const json_t *answer)
     const json_t *last_run = json_object_get(answer, "lastRun");
     size_t i;
 
-    if (json_array_size(machines) == 0 && last_run != NULL)
+    if (json_array_size(machines) == 0 && last_run != NULL) {
         print_last_run(ctl, answer, last_run);
-    else if (json_array_size(machines) == 0)
+    } else if (json_array_size(machines) == 0) {
         print_error("Unit %s does not appear to be loaded%s%s", name, reason[0] != '\0' ? ": " : ".", reason);
+        print_problems(answer, NULL);
+    }
     json_array_foreach (machines, i, machine) {
         if (i > 0)
             putchar('\n');
         print_machine(ctl, answer, machine);
     }
+    if (has(answer, "problemsLeftOut"))
+        printf("\nand %lld more problems (fleetctl status)\n",
+               (long long)ctl_api_number(answer, "problemsLeftOut"));
     if (has(answer, "machinesLeftOut"))
         printf("\nand %lld more machines\n", (long long)ctl_api_number(answer, "machinesLeftOut"));
 }
@@ -456,7 +497,7 @@ static int read_status(struct ctl *ctl, const char *name, json_t **ret, struct e
     return ctl_read(ctl, path, ret, err);
 }
 
-/* Adds the unit's state to 'answers', or prints it. */
+/* Adds the unit's state to 'answers', or prints it if that is NULL. */
 static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t *known, json_t *answers)
 {
     _cleanup_(freep) char *aliased = NULL;
@@ -473,7 +514,7 @@ static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t
     aliased = is_missing ? cluster_units_find_aliased(ctl, name) : NULL;
     if (aliased != NULL)
         r = read_status(ctl, aliased, &answer, &err);
-    if (!first && ctl->options.output == OUTPUT_TEXT)
+    if (!first && answers == NULL)
         putchar('\n');
     if (is_missing && r == -ENOENT) {
         cluster_units_say_missing(ctl, name);
@@ -481,7 +522,7 @@ static int show_unit(struct ctl *ctl, const char *name, bool first, const json_t
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving unit");
-    if (ctl->options.output == OUTPUT_TEXT)
+    if (answers == NULL)
         print_unit(ctl, answer);
     else
         json_array_append(answers, answer);
@@ -530,34 +571,118 @@ static void print_templates(json_t *templates, const json_t *codes)
     }
 }
 
+/* 'answers': as for show_unit(). 'codes' gets the exit status of each unit. Returns the worst one. */
+static int show_units(struct ctl *ctl, const struct strlist *names, bool first, json_t *answers,
+                      json_t *codes)
+{
+    _cleanup_(json_decrefp) json_t *known = json_object();
+    int code = CTL_EXIT_DONE;
+
+    for (size_t i = 0; i < names->count; i++) {
+        const char *name = names->items[i];
+        int r;
+
+        read_ahead(ctl, names, i, known);
+        r = show_unit(ctl, name, first && i == 0, json_object_get(known, name), answers);
+        json_object_set_new(known, name, json_null()); /* The answer is not needed any more. */
+        json_object_set_new(codes, name, json_integer(r));
+        /* An application's state counts instead: its jobs and handlers need not be active. */
+        if (r != CTL_EXIT_NOT_ACTIVE || !applications_have(ctl, name))
+            code = MAX(code, r);
+    }
+    return code;
+}
+
+static int show_arguments(struct ctl *ctl, const struct strlist *args, bool first)
+{
+    _cleanup_(json_decrefp) json_t *answers = ctl->options.output != OUTPUT_TEXT ? json_array() : NULL,
+                                   *templates = json_object(), *codes = json_object();
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const int resolved = resolve(ctl, args, &names, templates),
+              shown = show_units(ctl, &names, first, answers, codes);
+
+    if (answers != NULL)
+        listing_print_json(ctl, answers);
+    else
+        print_templates(templates, codes);
+    return MAX(resolved, shown);
+}
+
+/* ---- an application ---- */
+
+/* Asks the machines about the application's units, without their journals. */
+static int ask_units(struct ctl *ctl, json_t *application, json_t *answers)
+{
+    _cleanup_(json_decrefp) json_t *codes = json_object();
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const int lines = ctl->options.lines;
+    const char *name;
+    json_t *value;
+    int code;
+
+    json_object_foreach (json_object_get(application, "units"), name, value)
+        if (!unit_name_is_template(name))
+            strlist_add(&names, name);
+    ctl->options.lines = 0;
+    code = show_units(ctl, &names, true, answers, codes);
+    ctl->options.lines = lines;
+    return code;
+}
+
+/* Prints the screen, and renews the state in 'application'. */
+static int show_application(struct ctl *ctl, const char *arg, json_t *application)
+{
+    _cleanup_(json_decrefp) json_t *status = application_status_read(ctl, application),
+                                   *answers = json_array();
+    _cleanup_(freep) char *text = NULL;
+    int code = CTL_EXIT_DONE;
+
+    /* The exit status 0 also promises that each machine responds. */
+    if (status == NULL || streq(ctl_api_text(status, "state"), "running"))
+        code = ask_units(ctl, application, answers);
+    if (status == NULL)
+        status = application_status_from_units(ctl, application, answers);
+    if (!ctl->stale)
+        application_status_add_silent(status, answers);
+    json_object_set(application, "state", json_object_get(status, "state"));
+    text = application_screen(status, arg, terminal_output_width());
+    fputs(text, stdout);
+    return code;
+}
+
+/* A label, or a number of journal entries, asks for the units, too. */
+static bool shows_each_unit(const struct ctl *ctl)
+{
+    return ctl->options.output != OUTPUT_TEXT || ctl->options.full || ctl->selector.count > 0 ||
+           ctl_options_given(&ctl->options, "lines") != NULL;
+}
+
 int verb_status(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *answers = json_array(), *known = json_object(),
-                                   *templates = json_object(), *codes = json_object();
-    struct strlist names = {0};
-    int code, of_applications;
+    _cleanup_(strlist_done) struct strlist units = {0};
+    int code = CTL_EXIT_DONE, r;
+    bool first = true;
+    json_t *application;
+    const char *arg;
 
     if (ctl->options.lines < 0)
         return ctl_usage("--lines must not be negative");
     if (args->count == 0)
         return overview_print(ctl);
-    code = resolve(ctl, args, &names, templates);
-    for (size_t i = 0; i < names.count; i++) {
-        int r;
-
-        read_ahead(ctl, &names, i, known);
-        r = show_unit(ctl, names.items[i], i == 0, json_object_get(known, names.items[i]), answers);
-        json_object_set_new(known, names.items[i], json_null()); /* The answer is not needed any more. */
-        json_object_set_new(codes, names.items[i], json_integer(r));
-        /* An application's state counts instead: its jobs and handlers need not be active. */
-        if (r != CTL_EXIT_NOT_ACTIVE || !applications_have(ctl, names.items[i]))
-            code = r > code ? r : code;
+    json_object_foreach (ctl->applications, arg, application) {
+        if (ctl->options.output == OUTPUT_TEXT) {
+            if (!first)
+                putchar('\n');
+            first = false;
+            r = show_application(ctl, arg, application);
+            code = MAX(code, r);
+        }
+        if (!streq(ctl_api_text(application, "state"), "running"))
+            code = MAX(code, CTL_EXIT_NOT_ACTIVE);
     }
-    if (ctl->options.output != OUTPUT_TEXT)
-        listing_print_json(ctl, answers);
-    else
-        print_templates(templates, codes);
-    strlist_done(&names);
-    of_applications = applications_report_states(ctl);
-    return of_applications > code ? of_applications : code;
+    for (size_t i = 0; i < args->count; i++)
+        if (!application_is_argument(args->items[i]) || shows_each_unit(ctl))
+            strlist_add(&units, args->items[i]);
+    r = units.count > 0 ? show_arguments(ctl, &units, first) : CTL_EXIT_DONE;
+    return MAX(code, r);
 }

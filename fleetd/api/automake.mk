@@ -6,6 +6,9 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/applications/needed_by.c fleetd/api/applications/needed_by.h \
 	fleetd/api/applications/other_data.c fleetd/api/applications/other_data.h \
 	fleetd/api/applications/remains.c fleetd/api/applications/remains.h \
+	fleetd/api/applications/services.c fleetd/api/applications/services.h \
+	fleetd/api/applications/site.c fleetd/api/applications/site.h \
+	fleetd/api/applications/status.c \
 	fleetd/api/applications/summary.c fleetd/api/applications/summary.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
 	fleetd/api/credentials/certificates.c fleetd/api/credentials/certificates.h \
@@ -72,6 +75,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/monitoring/instances.c fleetd/api/monitoring/instances.h \
 	fleetd/api/monitoring/logins.c fleetd/api/monitoring/logins.h \
 	fleetd/api/monitoring/notices.c fleetd/api/monitoring/notices.h \
+	fleetd/api/monitoring/own_problems.c fleetd/api/monitoring/own_problems.h \
 	fleetd/api/monitoring/problems.c fleetd/api/monitoring/problems.h \
 	fleetd/api/monitoring/targets.c \
 	fleetd/api/overview/causes.c \

@@ -138,6 +138,8 @@ static const struct route routes[] = {
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_applications_list, SCOPE_HANDLER}}},
     {"applications", ITEM,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_application_get, SCOPE_HANDLER}}},
+    {"application-status", ITEM,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, leader_only, api_application_status_get, SCOPE_HANDLER}}},
     {"deliveries", ITEM,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_delivery_get, SCOPE_NONE}},
      .grant = GRANT_CREDENTIAL},

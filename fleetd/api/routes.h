@@ -223,6 +223,7 @@ api_step api_targets_get;
 /* applications/ */
 api_step api_applications_list;
 api_step api_application_get;
+api_step api_application_status_get;
 
 /* overview/ */
 api_step api_overview_get;

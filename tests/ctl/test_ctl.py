@@ -26,6 +26,7 @@ import test_addon_scripts
 import test_addons
 import test_alert_decisions
 import test_against
+import test_application_status
 import test_applications
 import test_apply_json
 import test_as
@@ -1469,7 +1470,8 @@ def main() -> int:
     os.umask(0o022)  # Files that others cannot read get a warning.
     bench = Bench(sys.argv[1])
     passed, failed = 0, 0
-    modules = (test_access, test_addon_scripts, test_addons, test_issuer, test_applications, test_apply_json, test_as,
+    modules = (test_application_status,
+               test_access, test_addon_scripts, test_addons, test_issuer, test_applications, test_apply_json, test_as,
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
                test_builds, test_progress,

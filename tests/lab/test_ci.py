@@ -136,6 +136,8 @@ def test_guide_ci(lab: Lab) -> None:
     assert shop.runs() == {"v2"} and inside(shop.home(), "web.service", "cat /uploads/log").split() == ["v1", "v2"]
     assert "migrated to v2" in shop.ci("journal", "migrate")
     said = shop.ci("status", "shop/")
+    assert "client ci" in said and "tag v2" in said and "shop:v2\n" in said and "secret" not in said, said
+    said = shop.ci("status", "--full", "shop/")
     assert "Release: v2, by client ci" in said and f"shop:v2 ({shop.images['v2'].digest})" in said, said
     assert shop.images["v2"].digest[:19] in shop.ci("history", "web")
     assert "secret" not in shop.ci("list-units") + shop.ci("list-rollouts")

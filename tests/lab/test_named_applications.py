@@ -61,7 +61,7 @@ def test_commands_take_a_name(cluster: Cluster) -> None:
     terminal("fleetctl apply shop a/deploy b/deploy")
     bystander = pids("one.service")
     wait_state("shop", "running")
-    for words in (["status"], ["list-units"], ["list-unit-files"], ["events"], ["journal", "-n100"], ["top"]):
+    for words in (["status", "--full"], ["list-units"], ["list-unit-files"], ["events"], ["journal", "-n100"], ["top"]):
         text = ctl(*words, "shop/")
         assert "web@2.service" in text and "db.service" in text and "one.service" not in text, (words, text)
         assert "Application shoe/ not found" in ctl(*words, "shoe/", status=4)

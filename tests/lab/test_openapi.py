@@ -62,6 +62,7 @@ api GET /fleet/v1/viewer-streams && upgrade /fleet/v1/viewer-streams '{"service"
 for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done
 id=$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
 api GET /fleet/v1/applications/$id && api GET /fleet/v1/survival/$id
+api GET /fleet/v1/application-status/$id?probe=yes
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
 for path in metrics metrics/units healthz readyz; do api GET /$path; done
 api GET /fleet/v1/openapi.json | cmp - openapi.json

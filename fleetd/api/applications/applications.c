@@ -24,17 +24,14 @@ static json_t *seen_units(const struct api_request *request, const struct strlis
     return list;
 }
 
-/* The reason begins with a unit, and may quote its file or its output. */
-static void hide_reason(const struct api_request *request, json_t *application)
+static void set_units(json_t *json, const struct api_request *request, const char *id,
+                      const struct strlist *units)
 {
-    const char *reason = json_string_value(json_object_get(application, "reason")),
-               *end = strstr(reason, ": ");
-    _cleanup_(freep) char *name = xstrndup(reason, end != NULL ? (size_t)(end - reason) : 0),
-                          *text = xasprintf("%s is %s", name,
-                                            json_string_value(json_object_get(application, "state")));
+    _cleanup_(strlist_done) struct strlist triggered = {0};
 
-    if (registry_unit(api_registry(request), name) != NULL && !api_sees(request, name))
-        http_json_set_text(application, "reason", text);
+    registry_application_add_triggered(api_registry(request), id, &triggered);
+    json_object_set_new(json, "units", seen_units(request, units));
+    json_object_set_new(json, "triggered", seen_units(request, &triggered));
 }
 
 static json_t *application_json(const struct api_request *request, const char *id)
@@ -48,7 +45,13 @@ static json_t *application_json(const struct api_request *request, const char *i
                                  survey != NULL ? name_map_get(&survey->applications, id) : &unknown);
 
     unit_survey_free(survey);
-    hide_reason(request, json);
+    application_summary_hide_reason(request, json);
+    if (streq(api_query(request, "units"), "yes")) {
+        _cleanup_(strlist_done) struct strlist units = {0};
+
+        registry_application_add_units(registry, id, &units);
+        set_units(json, request, id, &units);
+    }
     return json;
 }
 
@@ -85,16 +88,15 @@ int api_application_get(struct api_request *request, struct err *err)
 {
     const struct registry *registry = api_registry(request);
     const char *id = request->name;
-    _cleanup_(strlist_done) struct strlist units = {0}, triggered = {0};
+    _cleanup_(strlist_done) struct strlist units = {0};
     _cleanup_(dependents_search_done) struct dependents_search search = {.registry = registry};
     json_t *json;
 
     if (!api_sees_application(request, id))
         return err_set(err, -ENOENT, "no application has this ID");
     registry_application_add_units(registry, id, &units);
-    registry_application_add_triggered(registry, id, &triggered);
-    json = json_pack("{s:o, s:o}", "units", seen_units(request, &units), "triggered",
-                     seen_units(request, &triggered));
+    json = json_object();
+    set_units(json, request, id, &units);
     if (!api_is_releaser(request)) {
         json_object_set_new(json, "data", remains_data_json(registry, id, &units));
         json_object_set_new(json, "credentials", remains_credentials_json(registry, id, &units));

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/api/monitoring/notices.h"
+#include "fleetd/api/releases/scope.h"
 #include "fleetd/api/units/rollouts.h"
 #include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
@@ -127,4 +128,17 @@ json_t *application_summary_json(const struct api_request *request, const char *
     json_object_set_new(json, "urls", urls);
     http_json_set_array(json, "notices", api_application_notices_json(request, id));
     return json;
+}
+
+/* The reason begins with a unit, and may quote its file or its output. */
+void application_summary_hide_reason(const struct api_request *request, json_t *application)
+{
+    const char *reason = json_string_value(json_object_get(application, "reason")),
+               *end = strstr(reason, ": ");
+    _cleanup_(freep) char *name = xstrndup(reason, end != NULL ? (size_t)(end - reason) : 0),
+                          *text = xasprintf("%s is %s", name,
+                                            json_string_value(json_object_get(application, "state")));
+
+    if (registry_unit(api_registry(request), name) != NULL && !api_sees(request, name))
+        http_json_set_text(application, "reason", text);
 }

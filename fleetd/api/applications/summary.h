@@ -38,3 +38,6 @@ void application_summary_finish(struct application_summary *summary, const struc
 /* 'directory' is that of the application. The caller owns the result. */
 json_t *application_summary_json(const struct api_request *request, const char *id, const char *directory,
                                  const struct application_summary *summary);
+
+/* Takes out of that result what a releaser must not know. */
+void application_summary_hide_reason(const struct api_request *request, json_t *application);

@@ -133,6 +133,18 @@ json_t *api_application_notices_json(const struct api_request *request, const ch
     return json;
 }
 
+json_t *api_unit_notices_json(const struct api_request *request, const char *unit)
+{
+    const struct unit_notices *notices = registry_notices_of(api_registry(request), unit);
+    json_t *json = json_array();
+
+    for (size_t i = 0; notices != NULL && i < notices->count; i++)
+        if (is_listed(request, notices->items[i]))
+            json_array_append_new(json,
+                                  common_json(request, notices->items[i], notices->items[i]->good_wall_ms));
+    return json;
+}
+
 /* ---- changing ---- */
 
 /* A machine's word binds only that machine. */

@@ -49,8 +49,7 @@ static json_t *problem_json(const struct problem *problem, const char *hostname)
     return json;
 }
 
-static void add_problem(const struct api_request *request, const struct problem *problem,
-                        struct problem_list *list)
+json_t *api_problem_json(const struct api_request *request, const struct problem *problem)
 {
     json_t *json = problem_json(problem, registry_machine_name(api_registry(request), problem->machine_id));
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -60,6 +59,14 @@ static void add_problem(const struct api_request *request, const struct problem 
         scheduler_affected_units(api_scheduler(request), problem, AFFECTED_NAMED_MAX, &names));
     strlist_sort(&names);
     json_object_set_new(json, "affectedUnits", http_json_texts(&names));
+    return json;
+}
+
+static void add_problem(const struct api_request *request, const struct problem *problem,
+                        struct problem_list *list)
+{
+    json_t *json = api_problem_json(request, problem);
+
     list->bytes += http_json_size(json);
     json_array_append_new(list->items, json);
 }

@@ -9,7 +9,11 @@
 #define API_PROBLEMS_MAX 1000u /* Further problems are only counted. */
 
 struct api_request;
+struct problem;
 struct strlist;
+
+/* One item of the list. The caller owns it. */
+json_t *api_problem_json(const struct api_request *request, const struct problem *problem);
 
 /* The leader's response, whose list ends after 'max' problems or 'bytes_max' bytes. The caller owns it. */
 json_t *api_problems_json(const struct api_request *request, size_t max, size_t bytes_max);

@@ -13,6 +13,7 @@
 #include "fleetd/api/credentials/users.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/machines/machines.h"
+#include "fleetd/api/monitoring/own_problems.h"
 #include "fleetd/api/move/mirrors.h"
 #include "fleetd/api/queries/refusals.h"
 #include "fleetd/api/queries/run_journals.h"
@@ -141,8 +142,10 @@ json_t *api_hosts_unit_json(const struct api_request *request, const struct regi
                        status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
     json_object_set_new(json, "quotedMachineID",
                         http_json_text(status != NULL && status->includes_error ? status->machine_id : ""));
-    if (status != NULL)
+    if (status != NULL) {
         json_object_set_new(json, "mirror", api_mirror_json(request, unit->name));
+        own_problems_of_unit(request, unit, json);
+    }
     if (registry_last_run(unit) != NULL)
         json_object_set_new(json, "lastRun", api_run_json(unit, registry_last_run(unit)));
     return json;

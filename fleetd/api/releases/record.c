@@ -165,6 +165,32 @@ static json_t *release_json(const struct api_request *request, const struct regi
     return json;
 }
 
+/* A rollback of the application stands for the release to which it returns. NULL: there is none. */
+static const struct registry_release *last_good(const struct registry *registry,
+                                                const struct release_list *list)
+{
+    const struct registry_release *release = release_in_effect(list, release_list_newest(list)->number);
+
+    while (release != NULL && release_judge(registry, release).verdict != VERDICT_DONE)
+        release = release_in_effect(list, release->number - 1);
+    return release;
+}
+
+void api_record_describe_application(json_t *json, const struct api_request *request, const char *id)
+{
+    const struct release_list *list = registry_releases(api_registry(request), id);
+    const struct registry_release *newest, *good;
+
+    if (list == NULL)
+        return;
+    newest = release_list_newest(list);
+    good = last_good(api_registry(request), list);
+    if (sees_release(request, newest))
+        json_object_set_new(json, "release", release_json(request, newest));
+    if (good != NULL && good != newest && sees_release(request, good))
+        json_object_set_new(json, "lastGoodRelease", release_json(request, good));
+}
+
 struct listed {
     const struct registry_release *release;
     uint64_t order; /* The greatest ID of this release and the earlier ones of its application. */

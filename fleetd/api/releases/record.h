@@ -16,3 +16,7 @@ char *api_record_application_name(const struct registry *registry, const struct 
 /* Adds the number of the revision's release, and what its client has stated. */
 void api_record_describe_revision(json_t *json, const struct registry *registry,
                                   const struct registry_unit *unit, const struct registry_revision *revision);
+
+/* Sets "release" to the application's newest release, and "lastGoodRelease" to the newest one that is in
+ * effect and done, if that is another one. Sets nothing if there is no record. */
+void api_record_describe_application(json_t *json, const struct api_request *request, const char *id);

@@ -21,6 +21,12 @@ struct url_request {
 int api_urls_probe(struct api_request *request, const struct url_request *requests, size_t count,
                    json_t *response);
 
+/* The same for a request that only reads: neither the registry nor a machine's report changes. 'done'
+ * completes the response before it is sent. */
+typedef void url_look_done(json_t *response);
+int api_urls_look(struct api_request *request, const struct url_request *requests, size_t count,
+                  json_t *response, url_look_done *done);
+
 /* What the copies of the unit's newest revision have last responded to their machines; NULL: nothing. The
  * caller owns it. */
 json_t *api_url_last_response(const struct api_request *request, const struct registry_unit *unit,

@@ -38,6 +38,7 @@ struct survey {
     struct api_request *request;
     json_t *response;
     uint64_t end_ms;
+    url_look_done *done; /* NULL: the registry records the successes. */
     size_t count, begun, open;
     struct probe probes[];
 };
@@ -224,7 +225,7 @@ static void take_proxy_status(struct probe *probe, unsigned status, bool is_redi
         set_proxy_status(probe, "no instance has it");
         return;
     }
-    if (may_have_lost_page(probe, unit, url))
+    if (may_have_lost_page(probe, unit, url) && probe->survey->done == NULL)
         url_query_renew_report(request, &query);
     why = send_query(probe, &query);
     if (why != NULL)
@@ -294,7 +295,12 @@ static int advance(struct survey *survey)
 {
     while (survey->open < OPEN_MAX && survey->begun < survey->count)
         begin_probe(&survey->probes[survey->begun++]);
-    return survey->open == 0 ? record_and_answer(survey) : 0;
+    if (survey->open > 0)
+        return 0;
+    if (survey->done == NULL)
+        return record_and_answer(survey);
+    survey->done(survey->response);
+    return answer(survey->request, NULL);
 }
 
 /* Why the reply says nothing of the URL; NULL: it does. The caller owns the text. */
@@ -337,8 +343,8 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     api_request_release(request);
 }
 
-int api_urls_probe(struct api_request *request, const struct url_request *requests, size_t count,
-                   json_t *response)
+int api_urls_look(struct api_request *request, const struct url_request *requests, size_t count,
+                  json_t *response, url_look_done *done)
 {
     struct survey *survey =
         api_work_new(request, sizeof *survey + count * sizeof survey->probes[0], survey_free);
@@ -346,6 +352,7 @@ int api_urls_probe(struct api_request *request, const struct url_request *reques
     assert(count <= URL_REQUESTS_MAX);
     survey->request = request;
     survey->response = response;
+    survey->done = done;
     survey->end_ms = api_now_ms(request->api) + URL_PROBE_MAX_MS;
     survey->count = count;
     for (size_t i = 0; i < count; i++)
@@ -357,6 +364,12 @@ int api_urls_probe(struct api_request *request, const struct url_request *reques
             .wait_ms = url_visit_wait_ms(requests[i].wait_ms),
         };
     return advance(survey);
+}
+
+int api_urls_probe(struct api_request *request, const struct url_request *requests, size_t count,
+                   json_t *response)
+{
+    return api_urls_look(request, requests, count, response, NULL);
 }
 
 json_t *api_url_last_response(const struct api_request *request, const struct registry_unit *unit,

@@ -16,6 +16,7 @@ API_TESTS = \
 	tests/unit/api/test-membership \
 	tests/unit/api/test-metrics \
 	tests/unit/api/test-monitoring \
+	tests/unit/api/test-site \
 	tests/unit/api/test-openapi \
 	tests/unit/api/test-port-checks \
 	tests/unit/api/test-preview \

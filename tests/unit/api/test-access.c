@@ -217,6 +217,7 @@ static const struct {
     {"GET", "level", false, VIEWER},
     {"POST", "plan", false, VIEWER},
     {"GET", "survival", true, VIEWER},
+    {"GET", "application-status", true, VIEWER},
     {"GET", "rebalance", false, VIEWER},
     {"POST", "rebalance", false, OPERATE},
     {"GET", "reboots", false, VIEWER},

@@ -621,6 +621,7 @@ static const struct {
     {"GET", "status", true, NULL},
     {"POST", "statuses", false, "{\"units\":[\"%s\"]}"},
     {"GET", "survival", true, NULL},
+    {"GET", "application-status", true, NULL},
     {"GET", "units", false, NULL},
     {"GET", "units", true, NULL},
     {"POST", "urls", false, "{\"units\":[\"%s\"]}"},
@@ -657,7 +658,8 @@ static void check_allowed(struct world *world, const struct api_route *route, co
 {
     static const char *const queries[] = {"", "?revision=1&past=yes&lost=yes", "?stale=yes"};
     const bool is_application = streq(route->resource, "applications") ||
-                                streq(route->resource, "rollbacks") || streq(route->resource, "survival");
+                                streq(route->resource, "rollbacks") || streq(route->resource, "survival") ||
+                                streq(route->resource, "application-status");
     char own[REGISTRY_SET_KEY_SIZE], other[REGISTRY_SET_KEY_SIZE];
     _cleanup_(freep) char *missing = NULL;
 

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whether an application's URLs serve: "verdict" and "why" of each item of "urls", and "site" for all. */
+#pragma once
+
+#include <jansson.h>
+
+/* Judges an ApplicationStatus (docs/api) by the members "state", "reason", "stopped", "instanceCount" and
+ * "probe" of its URLs. Pure. */
+void application_judge_site(json_t *status);
