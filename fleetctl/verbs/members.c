@@ -12,7 +12,6 @@
 #include "fleetctl/machine.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/overview/unfit.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/members.h"
 #include "fleetctl/wait/retry.h"
@@ -233,8 +232,6 @@ static int set_preference(struct ctl *ctl, const struct strlist *args, const cha
     r = ctl_api_call(ctl->api, "POST", "members", body, 0, NULL, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error changing the voters");
-    if (streq(preference, "never"))
-        unfit_warn(ctl);
     if (ctl->options.automatic)
         what = "gets its role automatically";
     else if (!ctl->options.no_block)

@@ -31,9 +31,9 @@ def test_each_way_to_fewer_voters_warns_and_is_a_problem(cluster: Cluster) -> No
     }, service={"StateDirectory": "db", "TimeoutStopSec": "2"}), timeout=120)
     wait_unfit()
 
-    assert VOTERS in cluster.ctl(one, "demote", three.name).stderr
+    assert VOTERS in cluster.ctl(one, "set", "voters=1").stderr
     wait_unfit("db.service")
-    cluster.ctl(one, "promote", "--automatic", three.name)
+    cluster.ctl(one, "set", "voters=3")
     wait_unfit()
     cluster.wait_voters(3)
 
