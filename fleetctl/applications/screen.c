@@ -28,7 +28,8 @@ struct detail {
 
 /* The first one that fits is used. */
 static const struct detail details[] = {
-    {6, 8, true, SIZE_MAX}, {4, 3, true, 6}, {3, 2, true, 4}, {3, 2, false, 3}, {2, 1, false, 3},
+    {6, 8, true, SIZE_MAX}, {4, 6, true, 6},  {4, 6, false, 6}, {3, 4, false, 4},
+    {3, 3, false, 4},       {3, 2, false, 3}, {2, 1, false, 3},
 };
 
 struct screen {
@@ -175,6 +176,17 @@ static void add_services(struct screen *screen)
     strlist_add(&screen->lines, "");
 }
 
+/* A command that is wrapped is hard to copy, so the problem's name and age make room for it. */
+static void add_advice(struct screen *screen, const json_t *problem)
+{
+    _cleanup_(freep) char *whole = problem_advice_text(problem);
+
+    if (INDENT + text_width(whole) <= screen->width)
+        add_field(screen, "", TAKE_PTR(whole), 1);
+    else
+        add_field(screen, "", xasprintf("try: %s", ctl_api_text(problem, "advice")), 3);
+}
+
 static void add_problems(struct screen *screen)
 {
     const json_t *problems = json_object_get(screen->status, "problems");
@@ -187,7 +199,7 @@ static void add_problems(struct screen *screen)
 
         add_field(screen, problem_label(problem), problem_text(problem), screen->detail.problem_lines);
         if (screen->detail.has_advice && ctl_api_text(problem, "advice")[0] != '\0')
-            add_field(screen, "", problem_advice_text(problem), 2);
+            add_advice(screen, problem);
     }
     if (more > 0)
         add_field(screen, "", xasprintf("and %" PRIu64 " more problems (fleetctl status)", more), 1);

@@ -17,7 +17,8 @@ json_t *application_status_read(struct ctl *ctl, const json_t *application)
 
     if (ctl->stale || ctl_api_call(ctl->api, "GET", path, NULL, PROBES_MS, &status, NULL) < 0)
         return NULL;
-    json_object_set_new(status, "survival", survival_ask(ctl, ctl_api_text(application, "id")));
+    if (!streq(ctl_api_text(status, "site"), "down"))
+        json_object_set_new(status, "survival", survival_ask(ctl, ctl_api_text(application, "id")));
     return status;
 }
 

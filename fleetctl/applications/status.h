@@ -4,7 +4,8 @@
 
 #include "fleetctl/ctl.h"
 
-/* With its "survival". NULL: there is no leader, or it is older than 3.3.0. */
+/* With its "survival", unless the site is down already. NULL: there is no leader, or it is older than 3.3.0.
+ */
 json_t *application_status_read(struct ctl *ctl, const json_t *application);
 
 /* For that case: what 'units', the answers of GET /status/UNIT, and GET /problems tell. */

@@ -10,6 +10,7 @@
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/copy_state.h"
+#include "raftstore/registry/machine_names.h"
 #include "units/quadlet/values.h"
 #include "units/short_name.h"
 
@@ -50,7 +51,7 @@ static void add_instance(const struct api_request *request, struct service *serv
     service->active += instance->is_active;
     service->restarts += instance->restarts;
     if (instance->machine_id[0] != '\0')
-        name_set_add(&service->hosts, scheduler_hostname(scheduler, instance->machine_id));
+        name_set_add(&service->hosts, registry_machine_name(api_registry(request), instance->machine_id));
 }
 
 static void add_row(const struct api_request *request, const struct survey_row *row, const char *application,
