@@ -96,7 +96,8 @@ static bool expects_copy(const struct review *r)
 static struct evidence gather(const struct review *r, const struct url_copies *copies,
                               const struct published_url *url)
 {
-    struct evidence evidence = {.is_unheard = expects_copy(r)};
+    const bool is_expected = expects_copy(r);
+    struct evidence evidence = {.is_awaited = is_expected, .is_unheard = is_expected};
 
     for (size_t i = 0; i < copies->count; i++)
         add_copy(r, &copies->items[i], url, &evidence);

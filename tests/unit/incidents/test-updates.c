@@ -146,6 +146,11 @@ static const struct sim_page *replace_later_logins(const struct sim_host *host, 
     return host == site.first_host ? page : site.page;
 }
 
+static const struct sim_page *replace_pages_on_h01(const struct sim_host *host, const struct sim_page *page)
+{
+    return host == HOST(1) ? site.page : page;
+}
+
 static void publish(const char *text)
 {
     request("PATCH", "settings", json_pack("{s:{s:s}}", "settings", "service_network", "10.96.0.0/16"));
@@ -209,6 +214,40 @@ static void a_revision_that_serves_only_in_its_first_copy_is_rolled_back(unsigne
             assert_false(unit->revisions[i].healthy);
 }
 
+static void set_links_of(unsigned host, bool up)
+{
+    for (unsigned other = 0; other < sim.host_count; other++) {
+        sim_link_set(host, other, up || other == host);
+        sim_link_set(other, host, up || other == host);
+    }
+}
+
+/* A new leader first hears of copies that fail. The machine whose copies serve connects a moment later. */
+static void a_new_leader_waits_for_the_copies_that_serve(unsigned variant)
+{
+    static const struct sim_page error = {"error", true, 500, 1, 0, 0};
+    const struct registry_unit *unit;
+
+    sim_page_script = NULL;
+    allow_only("13");
+    publish(SITE("quick"));
+    site.page = &error;
+    sim_page_script = replace_pages_on_h01;
+    set_links_of(3, false);
+    sim_power_cut(HOST(0));
+    for (unsigned ms = 0; ms < REST_MS && sim_leader() == NULL; ms++)
+        pass(1);
+    pass(500);
+    apply(WEB, SITE("bad-gateway"));
+    pass(2000);
+    set_links_of(3, true);
+    pass(REST_MS / 4);
+    sim_page_script = NULL;
+    pass(2 * VERDICT_MS);
+    unit = registry_unit(sim_truth(), WEB);
+    assert_non_null(strstr(registry_newest_revision(unit)->content->text, SIM_PAGE "quick"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +260,7 @@ int main(void)
         INCIDENT(a_slow_page_does_not_hide_an_outage, 1),
         INCIDENT(a_slow_first_response_does_not_hide_an_outage, 1),
         INCIDENT(a_revision_that_serves_only_in_its_first_copy_is_rolled_back, 2),
+        INCIDENT(a_new_leader_waits_for_the_copies_that_serve, 1),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
