@@ -162,8 +162,15 @@ static bool put_one(struct writer *w, const struct record *record, size_t size, 
 {
     size_t fitting = 0, chosen;
 
-    for (size_t i = 0; i < record->ready_count; i++)
-        fitting += has_address(&record->instances[i], size);
+    for (size_t i = 0; i < record->ready_count; i++) {
+        const struct record_instance *instance = &record->instances[i];
+
+        if (!has_address(instance, size))
+            continue;
+        if (instance->here && instance->told->is_preferred_locally)
+            return put_instance(w, instance, size, false);
+        fitting++;
+    }
     if (fitting == 0)
         return true;
     chosen = random % fitting;

@@ -215,22 +215,41 @@ static char *head_of(const struct network *network, const char *chain, const str
                      pool->udp ? "udp" : "tcp", several ? "{ " : "", ports, several ? " }" : "");
 }
 
+static bool is_local(const struct pool_target *target, const char *machine_id)
+{
+    return streq(target->instance->machine_id, machine_id);
+}
+
+/* Whether this machine's connections stay on it (PreferLocalInstance=). */
+static bool stays_local(const struct network *network, const struct pool *pool, const char *machine_id)
+{
+    for (size_t i = 0; i < pool->target_count; i++) {
+        const struct pool_target *target = &pool->targets[i];
+
+        if (is_local(target, machine_id) && target->instance->is_preferred_locally &&
+            address_in(network, target->instance) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* Sends new connections to the pool's ports to one of its targets. */
 static void add_pool(struct strbuf *to, const struct network *network, const char *chain,
                      const struct pool *pool, const char *machine_id)
 {
     _cleanup_(freep) char *head = head_of(network, chain, pool);
     _cleanup_(choice_done) struct choice all = {0}, local = {0}, remote = {0};
+    const bool is_local_only = stays_local(network, pool, machine_id);
     const char *own_address = NULL;
 
     for (size_t i = 0; i < pool->target_count; i++) {
         const struct pool_target *target = &pool->targets[i];
         const char *address = address_in(network, target->instance);
 
-        if (address == NULL)
+        if (address == NULL || (is_local_only && !is_local(target, machine_id)))
             continue;
         choice_add(&all, address, target->port);
-        if (streq(target->instance->machine_id, machine_id)) {
+        if (is_local(target, machine_id)) {
             own_address = address;
             choice_add(&local, NULL, target->port);
         } else {

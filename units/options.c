@@ -312,6 +312,9 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
     /* It needs no feature level: to older versions, all ports are optional. */
     [XFLEET_OPTIONAL_PORTS] =
         {"OptionalPorts", NULL, XFLEET_INSTANCE_WORDS, service_parse_optional, .era = FIRST, .is_list = true},
+    /* It needs no feature level: older versions choose among all instances, which works, too. */
+    [XFLEET_PREFER_LOCAL_INSTANCE] =
+        {"PreferLocalInstance", NULL, XFLEET_LINE, service_parse_prefer_local, .era = FIRST},
     [XFLEET_PUBLISH] =
         {"Publish", NULL, XFLEET_LINE, publish_parse, .era = REQUIREMENTS_NAMES, .is_list = true},
     [XFLEET_MAY_SET_CREDENTIAL] =

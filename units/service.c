@@ -185,6 +185,12 @@ const char *service_parse_variables(struct requirements *r, const char *value)
     return r->service.hides_variables || xfleet_is_true(value) ? NULL : "expected yes or no";
 }
 
+const char *service_parse_prefer_local(struct requirements *r, const char *value)
+{
+    r->service.prefers_local = xfleet_is_true(value);
+    return r->service.prefers_local || xfleet_is_false(value) ? NULL : "expected yes or no";
+}
+
 const char *service_parse_restrict(struct requirements *r, const char *value)
 {
     r->service.is_restricted = xfleet_is_true(value);

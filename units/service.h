@@ -53,6 +53,7 @@ struct service_rules {
     unsigned viewer_port;   /* ViewerPort=; 0: none. */
     bool is_restricted;     /* RestrictServices=yes */
     bool hides_variables;   /* FleetVariables=no */
+    bool prefers_local;     /* PreferLocalInstance=yes */
     struct strlist names;   /* ServiceAlias=: further services with all its ports. */
     struct strlist needs;   /* The services in Needs= and WaitsFor= for which the unit waits. */
     struct strlist known;   /* All services in these options, also those with a "-". */
@@ -70,6 +71,7 @@ const char *service_parse_all_ports(struct requirements *r, const char *value);
 const char *service_parse_dynamic(struct requirements *r, const char *value);
 const char *service_parse_alias(struct requirements *r, const char *value);
 const char *service_parse_variables(struct requirements *r, const char *value);
+const char *service_parse_prefer_local(struct requirements *r, const char *value);
 const char *service_parse_restrict(struct requirements *r, const char *value);
 const char *service_parse_privacy(struct requirements *r, const char *value);
 const char *service_parse_viewer_port(struct requirements *r, const char *value);

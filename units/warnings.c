@@ -501,6 +501,12 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
              notation_text(f->file->notation,
                            "`ViewerPort=` has no effect: the unit does not announce that TCP port"),
              notation_text(f->file->notation, "write the number as in `Announce=`"));
+    if (kind == XFLEET_PREFER_LOCAL_INSTANCE && first_replica_service(f)->prefers_local &&
+        !first_replica_service(f)->announces)
+        warn(f, option,
+             notation_text(f->file->notation,
+                           "`PreferLocalInstance=` has no effect: the unit has no `Announce=`"),
+             xstrdup("write it in the unit that serves, not in its clients"));
     if (kind == XFLEET_DYNAMIC_PORT)
         check_dynamic_ports(f, option);
     if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))

@@ -193,6 +193,37 @@ def test_instances_with_ports_of_their_own(cluster: Cluster) -> None:
     assert {ask(one, address, port) for port in (6000, 9091, 7071, 8084) * 2} == {"ConnectionRefusedError"}
 
 
+@lab_test(tier="long", deadline_s=120)
+def test_clients_prefer_the_local_instance(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+
+    def write(prefers: str) -> str:
+        return write_service(one, "web.service", {"Global": "yes", "Announce": "8080", "PreferLocalInstance": prefers},
+                             "/usr/bin/python3 /root/server.py first", {"Type": "notify"})
+
+    def wait_answers(client: Host, expected: Sequence[Host]) -> None:
+        wait_until(lambda: {ask(client, address).split()[0] for _ in range(12)}, 30, f"the instances that {client.name} gets",
+                   accept=lambda names: names == {host.name for host in expected})
+
+    def main_pids() -> list[str]:
+        return [host.systemctl("show", "--property=MainPID", "web.service").stdout for host in cluster.hosts]
+
+    for host in cluster.hosts:
+        host.write("/root/server.py", SERVER)
+        install_names(host, cluster.build)
+    cluster.ctl(one, "set", f"service_network={NETWORK}")
+    cluster.ctl(one, "start", write("no"))
+    address = address_of(cluster, "web")
+    wait_answers(one, cluster.hosts)
+    before = main_pids()
+    cluster.ctl(one, "apply", write("yes"))
+    for host in cluster.hosts:
+        wait_answers(host, [host])
+    assert main_pids() == before
+    one.systemctl("stop", "web.service")
+    wait_answers(one, cluster.hosts[1:])
+
+
 @lab_test(tier="ci", deadline_s=120)
 def test_addresses_work_from_everywhere(cluster: Cluster) -> None:
     one, two, three = cluster.hosts

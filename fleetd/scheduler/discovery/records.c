@@ -473,6 +473,7 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
     instance->unit = xstrdup(place->unit->name);
     if (unit_name_split(place->unit->name, &parts) == 0)
         instance->instance = xstrndup(parts.instance, parts.instance_size);
+    instance->is_preferred_locally = place->rules->prefers_local;
     add_ports(scheduler->registry, instance, service, place);
     return instance;
 }

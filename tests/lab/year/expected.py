@@ -23,8 +23,4 @@ class Expected(NamedTuple):
         return step[:len(words)] == words
 
 
-EXPECTED: list[Expected] = [
-    Expected(act, 2, r'^(shop|blog) has lost \d requests with the statuses \[500\],.* the first: "server closed the connection',
-             "a connection to PostgreSQL passes through the proxy of a random host, and ends when that host goes down")
-    for act in ("reboot", "poweroff", "power-cut")
-]
+EXPECTED: list[Expected] = []

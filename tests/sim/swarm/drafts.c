@@ -91,6 +91,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_SERVICE_ALIAS] = {16, LASTING, 0, {"$service", "alias"}},
     [XFLEET_FLEET_VARIABLES] = {16, ANY, 0, {"no", "yes"}},
     [XFLEET_OPTIONAL_PORTS] = {40, LASTING, 0, {"80", "53/udp"}},
+    [XFLEET_PREFER_LOCAL_INSTANCE] = {40, LASTING, 0, {"yes", "no"}},
     /* No kind of unit gets these eight. */
     [XFLEET_REPLICATED_STATE] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_SERVES_SITES] = {MIRROR_SEEDS, 0, 0, {"yes"}},

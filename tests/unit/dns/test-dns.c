@@ -75,6 +75,10 @@ static struct record *make_record(const char *name)
     } else if (streq(name, "global")) {
         add_instance(&record, &instances[0], "", "a", "node1", one, 2);
         add_instance(&record, &instances[1], "", HERE, "node2.example.com", two, 1);
+    } else if (streq(name, "proxy")) {
+        add_instance(&record, &instances[0], "", "a", "node1", one, 2);
+        add_instance(&record, &instances[1], "", HERE, "node2", two, 1);
+        instances[0].is_preferred_locally = instances[1].is_preferred_locally = true;
     } else if (streq(name, "mixed")) { /* x@1 and x@2, and y@1, which is about to leave its machine. */
         add_instance(&record, &instances[0], "1", "a", "node1", one, 1);
         add_instance(&record, &instances[1], "2", HERE, "node2", two, 1);
@@ -239,6 +243,9 @@ static void test_names(void **state)
         {"all.web.fleet.internal", ns_t_a, 4, "NOERROR 10.0.0.2 10.0.0.3 10.0.0.1"},
         {"nearest.web.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2 10.0.0.1 10.0.0.3"},
         {"nearest.web.fleet.internal", ns_t_a, 2, "NOERROR 10.0.0.2 10.0.0.3 10.0.0.1"},
+        {"proxy.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
+        {"proxy.fleet.internal", ns_t_aaaa, 0, "NOERROR fd00::1"}, /* The local one has no such address. */
+        {"all.proxy.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1 10.0.0.2"},
         {"3.web.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.3"},
         {"4.web.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.4"}, /* It is about to leave its machine. */
         {"all.twins.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},

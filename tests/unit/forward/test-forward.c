@@ -115,6 +115,34 @@ static void test_local_instances_are_not_translated(void **state)
                                   "numgen random mod 3 map { 0 : 81, 1 : 82, 2 : 83 } accept; "));
 }
 
+static void test_a_preferred_local_instance_gets_all_connections(void **state)
+{
+    const struct network network = network_of("10.96.0.0/16");
+    Fleet__ServicePort port = port_of(80, false), *ports = &port;
+    char *addresses[] = {"10.0.0.1", "10.0.0.2"}, *machines[] = {"one", "two"};
+    Fleet__ServiceInstance instances[2], *list[2];
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT;
+    _cleanup_(freep) char *with_instance = NULL, *without_instance = NULL;
+
+    for (size_t i = 0; i < 2; i++) {
+        list[i] = &instances[i];
+        fleet__service_instance__init(list[i]);
+        list[i]->machine_id = machines[i];
+        list[i]->addresses = &addresses[i];
+        list[i]->ports = &ports;
+        list[i]->n_addresses = list[i]->n_ports = 1;
+        list[i]->is_preferred_locally = true;
+    }
+    record.address = "10.96.0.5";
+    record.instances = list;
+    record.n_instances = 2;
+    with_instance = rules_serve(&network, &record, "two");
+    assert_non_null(strstr(with_instance, "tcp dport 80 ip daddr set 10.0.0.2 "));
+    assert_null(strstr(with_instance, "10.0.0.1"));
+    without_instance = rules_serve(&network, &record, "three");
+    assert_non_null(strstr(without_instance, "mod 2 map { 0 : 10.0.0.1 . 80, 1 : 10.0.0.2 . 80 }"));
+}
+
 #define INSTANCES_MAX 200
 
 /* The rules for instances at 10.0.0.1. Each row has the numbers of an instance's ports in the groups 1 and 2;
@@ -385,6 +413,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_service),
         cmocka_unit_test(test_local_instances_are_not_translated),
+        cmocka_unit_test(test_a_preferred_local_instance_gets_all_connections),
         cmocka_unit_test(test_a_port_for_each_instance),
         cmocka_unit_test(test_each_instance_is_listed_once),
         cmocka_unit_test(test_served_addresses_are_found_again),

@@ -85,6 +85,8 @@ static const struct {
     {"MachineMetadata=zone != z2", NULL},
     {"MachineMetadata=zone!=z2*", "excludes no machine: it takes one KEY=VALUE, KEY!=VALUE"},
     {"MemoryMax=300M", "MemoryMax= in [X-Fleet] is ignored: it belongs in the section of the unit's type"},
+    {"PreferLocalInstance=yes", "PreferLocalInstance= has no effect"},
+    {"PreferLocalInstance=yes\nAnnounce=80", NULL},
     {"OptionalPorts=80 81\nAnnounce=80", "OptionalPorts=81 has no effect"},
     {"OptionalPorts=53/udp\nAnnounce=53", "OptionalPorts=53/udp has no effect"},
     {"OptionalPorts=53/udp 81\nAnnounce=53/udp admin:81", NULL},
