@@ -39,11 +39,10 @@ void summaries_done(struct release_summaries *summaries)
 
 /* ---- the release ---- */
 
-/* The command's release, or else the newest one; NULL: it cannot be read. The caller owns it. */
-static json_t *read_release(struct ctl *ctl, const struct release_summary *summary)
+static json_t *find_release(struct ctl *ctl, const struct release_summary *summary, const char *query)
 {
     _cleanup_(freep) char *escaped = ctl_api_escape(summary->application),
-                          *path = xasprintf("releases?application=%s", escaped);
+                          *path = xasprintf("releases?application=%s%s", escaped, query);
     _cleanup_(json_decrefp) json_t *page = NULL;
 
     ctl_api_call(ctl->api, "GET", path, NULL, 0, &page, NULL);
@@ -51,6 +50,12 @@ static json_t *read_release(struct ctl *ctl, const struct release_summary *summa
         if (summary->number == 0 || ctl_api_number(release, "number") == summary->number)
             return json_incref(release);
     return NULL;
+}
+
+/* The command's release, or else the newest one; NULL: it cannot be read. The caller owns it. */
+static json_t *read_release(struct ctl *ctl, const struct release_summary *summary)
+{
+    return find_release(ctl, summary, "&newest=yes") ?: find_release(ctl, summary, "");
 }
 
 /* "3 (commit 1a2b3c4, tag v4)", for a release or a revision. The caller owns the text. */

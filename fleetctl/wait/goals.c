@@ -95,6 +95,8 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
         results_note_pending(ctl, units);
         return ctl_fail(&err, r, "Error waiting for units");
     }
+    if (kind == GOAL_PROBED) /* That wait changes no row. */
+        board_update(&goals->board);
     switch (kind) {
     case GOAL_STARTED: return rollout_follow_beside(&goals->rollouts, WAIT_START, units);
     case GOAL_DESTROYED: return rollout_follow_beside(&goals->rollouts, WAIT_DESTROY, units);

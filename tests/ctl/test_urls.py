@@ -129,3 +129,12 @@ def test_no_url_is_requested_without_a_wait(b: Bench) -> None:
         respond(b, [PAGE], [ERROR])
         b.expect([*command, option], 0, None, None)
         assert not asked(b)
+
+
+def test_a_rollback_to_a_missing_page_says_so(b: Bench) -> None:
+    for before, status, warns in ((ERROR, 404, True), ({**PAGE, "status": 404}, 404, True), (ERROR, 200, False)):
+        changes(b, publishes=True)
+        b.fake.on("POST", "/rollouts", status=204)
+        respond(b, [before], [{**PAGE, "status": status}])
+        err = b.expect(["rollback", "api.service"], 0, [f"Published {SHOP}\n"], None)[2]
+        assert (f"WARNING: {SHOP} responds with 404 after this rollback" in err) == warns, err

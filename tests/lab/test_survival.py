@@ -25,6 +25,7 @@ def test_apply_says_whether_the_application_survives(cluster: Cluster) -> None:
     def plan_holds() -> bool:
         return cluster.ctl(first, "plan", "--lose-any", check=False).returncode == 0
 
+    cluster.wait_voters(3)
     write("shop/web")
     assert apply("shop") == ["shop is at release 1", "shop survives the loss of any one host"]
     write("shop/web", "MachineOf=worker.service")
