@@ -46,7 +46,7 @@ def test_proxy_tells_a_failing_site_from_a_working_one(b: Bench) -> None:
             ("a minority", "++- " * 5, 200, "....."),
             ("one in seven, until a repair", "++++++- " * 13 + ("+" * 40 + " ") * 2, 200, "." * 11 + "FFF."),
             ("one in seven of few visitors", "- +++ +++ " * 13, 200, "." * 33 + "F" * 6),
-            ("one in seven, and then no visitors", "++++++- " * 12 + ". " * 30, 200, "." * 11 + "F" * 30 + "."),
+            ("one in seven, and then no visitors", "++++++- " * 12 + ". " * 30, 200, "." * 11 + "F" * 10 + "." * 21),
             ("one in thirty", ("+" * 29 + "- ") * 14, 200, "." * 14),
             ("one in thirty, in bursts", ("+++- " + "+" * 26 + " ") * 14, 200, "." * 28),
             ("some visitors give up", "++++wa " * 14, 200, "." * 14),
@@ -58,7 +58,9 @@ def test_proxy_tells_a_failing_site_from_a_working_one(b: Bench) -> None:
             ("visitors who give up", "w aw aw aw aw", 200, "...FF"),
             ("few visitors behind a password", "- . . - . . -", 401, "......F"),
             ("no more visitors, and it is down", "-" + " ." * 40, 500, "..." + "F" * 38),
-            ("no more visitors, and its URL works", "- - - -" + " ." * 30, 200, "..." + "F" * 30 + ".")):
+            ("no more visitors, and its URL works", "- - - -" + " ." * 30, 200, "..." + "F" * 10 + "." * 21),
+            ("many visitors go to another proxy", ("-" * 20 + " ") * 4 + ". " * 7, 200, "..." + "F" * 6 + ".."),
+            ("rare visitors, and its URL works", "- . . . . . " * 3 + ". " * 25, 200, "." * 12 + "F" * 30 + ".")):
         assert (found := verdicts(samples, probe)) == wanted, (story, found)
     assert verdicts("- - - - -", 200, reloads=True) == "...FF"
 

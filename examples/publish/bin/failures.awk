@@ -14,7 +14,10 @@ BEGIN {
 	FAILURES_MIN = 3
 	SUCCESSES_MIN = 3
 	RECOVERY_S = 15 # With SUCCESSES_MIN; with fewer, it takes four times as long.
-	SILENCE_S = 300
+	SILENCE_MIN_S = 60
+	SILENCE_MAX_S = 300
+	SILENCE_MISSED = 10
+	SAMPLE_S = 10
 	PARTIAL_SHARE = 0.05
 	PARTIAL_SAMPLES = 12
 	PARTIAL_MISSED = 10 # It ends after as many requests as used to bring this number of errors.
@@ -56,11 +59,16 @@ function count(b,    old, waiting, abandoned) {
 	printf "counted %s %s %.0f %.0f %.0f %.0f %.0f\n", b, worker, sent[b], successes[b], errors[b], aborts[b], waiting - abandoned
 }
 
+# Whether the failures have ceased for as long as used to bring SILENCE_MISSED of them. The visitors may have gone to another proxy.
+function has_ceased(failures, from, to) {
+	return now - to >= max(min(SILENCE_MISSED * (to - from + SAMPLE_S) / max(failures, 1), SILENCE_MAX_S), SILENCE_MIN_S)
+}
+
 function has_recovered(b,    calm_s) {
 	calm_s = now - last[b]
 	if (good_since[b] > 0 && calm_s >= RECOVERY_S * (good_since[b] < SUCCESSES_MIN ? 4 : 1)) return 1
 	if (probed[b] == "up") return down[b] || !failed[b]
-	return !down[b] && calm_s >= SILENCE_S
+	return !down[b] && (is_failing[b] ? has_ceased(failed[b], first[b], last[b]) : calm_s >= SILENCE_MAX_S)
 }
 
 # Failures are proven by their number, or by a probe.
@@ -97,16 +105,16 @@ function judge(b,    is_bad, is_unanswered) {
 
 # Visitors who stop waiting do not count here, because a working site has some. "bad" and "total" end with the last bad sample, and
 # "calm" has the requests since then.
-function judge_partial(b, is_reported,    old, samples, latest, bad, total, calm) {
+function judge_partial(b, is_reported,    old, samples, earliest, latest, bad, total, calm) {
 	split(partial[b], old)
-	samples = old[3]; latest = old[4]; bad = old[5]; total = old[6]
+	samples = old[3]; latest = old[4]; bad = old[5]; total = old[6]; earliest = old[8] == "" ? now : old[8]
 	calm = old[7] + new_good + new_errors
 	if (new_errors > 0 && new_errors >= PARTIAL_SHARE * (new_good + new_errors)) {
 		samples++; latest = now; bad += new_errors; total += calm; calm = 0
 	}
-	if (!samples || bad < PARTIAL_SHARE * total || now - latest >= SILENCE_S) return
+	if (!samples || bad < PARTIAL_SHARE * total || has_ceased(bad, earliest, latest)) return
 	if (now - latest >= RECOVERY_S && calm * bad / total >= PARTIAL_MISSED) return
-	printf "partial %s %d %d %.0f %.0f %.0f\n", b, samples, latest, bad, total, calm
+	printf "partial %s %d %d %.0f %.0f %.0f %d\n", b, samples, latest, bad, total, calm, earliest
 	# With hardly any successes, the streak decides: its probes notice the recovery without visitors.
 	if (!is_reported && samples >= PARTIAL_SAMPLES && total - bad >= samples) report(b, bad, total)
 }
