@@ -118,6 +118,7 @@ SIMULATOR = \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \
+	tests/sim/swarm/law-outages.c \
 	tests/sim/swarm/law-urls.c tests/sim/swarm/sites.c tests/sim/swarm/sites.h \
 	tests/sim/swarm/law-values.c \
 	tests/sim/swarm/reboots.c \

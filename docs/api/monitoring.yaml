@@ -219,7 +219,7 @@ components:
       required: [state, settled, errors, warnings, leftOut, problems]
       properties:
         state: {type: string, enum: [running, degraded], description: "running if there is no error."}
-        settled: {type: boolean, description: "false while a unit starts, stops or waits without being a problem yet, or a rollout runs."}
+        settled: {type: boolean, description: "false while a unit starts, stops or waits without being a problem yet, a rollout runs, or a machine has just fallen silent."}
         errors: {$ref: Count}
         warnings: {$ref: Count}
         leftOut: {$ref: Count, description: "The problems beyond the first 1000."}
@@ -256,9 +256,20 @@ components:
         summary: {type: string}
         reason: {type: string}
         advice: {type: string, description: "A command."}
-        parts: {$ref: Strings, description: "What the problem combines: the topics of its notices, or the IDs of its kept copies."}
+        parts: {$ref: Strings, description: "What the problem combines: the topics of its notices, the IDs of its kept copies, or its URLs."}
+        url: {type: string, description: "Only of site-down: the first URL that is down."}
+        causes: {type: array, items: {$ref: ProblemReference}, description: "Only of site-down: the open problems that explain it."}
+        partOf: {$ref: ProblemReference, description: "Only of site-failing: the outage of which it is a symptom."}
         affectedCount: {$ref: Count}
         affectedUnits: {$ref: Strings, description: "Up to ten units that suffer only from the absence of this machine. Of no-leader: up to 100 units that the asked host's lease keeps stopped."}
+
+    ProblemReference:
+      type: object
+      required: [kind, unit, machineID]
+      properties:
+        kind: {type: string}
+        unit: {type: string}
+        machineID: {type: string}
 
     Event:
       type: object

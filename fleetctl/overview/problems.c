@@ -15,6 +15,8 @@
 #include "fleetctl/overview/older_leader.h"
 #include "protocol/api_reasons.h"
 
+#define PROBLEM_INDENT 13
+#define CAUSE_INDENT   20
 #define SUMMARIES_MAX  3u
 #define EMERGENCY_PAGE "docs/guide/emergency.md"
 
@@ -49,6 +51,37 @@ bool overview_is_running(const struct overview *o)
     return streq(ctl_api_text(o->problems, "state"), "running");
 }
 
+static bool refers_to(const json_t *reference, const json_t *problem)
+{
+    return streq(ctl_api_text(reference, "kind"), ctl_api_text(problem, "kind")) &&
+           streq(ctl_api_text(reference, "unit"), ctl_api_text(problem, "unit")) &&
+           streq(ctl_api_text(reference, "machineID"), ctl_api_text(problem, "machineID"));
+}
+
+static bool is_cause_of(const json_t *problem, const json_t *outage)
+{
+    JSON_FOREACH (reference, json_object_get(outage, "causes"))
+        if (refers_to(reference, problem))
+            return true;
+    return false;
+}
+
+static bool is_symptom_of(const json_t *problem, const json_t *outage)
+{
+    const json_t *reference = json_object_get(problem, "partOf");
+
+    return reference != NULL && refers_to(reference, outage);
+}
+
+/* The first outage in the list below which the problem stands; NULL: it stands alone. */
+static const json_t *find_outage(const json_t *list, const json_t *problem)
+{
+    JSON_FOREACH (outage, list)
+        if (is_cause_of(problem, outage) || is_symptom_of(problem, outage))
+            return outage;
+    return NULL;
+}
+
 /* A global unit may have the same problem on many machines. */
 char *overview_summary(const struct overview *o)
 {
@@ -57,7 +90,7 @@ char *overview_summary(const struct overview *o)
     size_t more = ctl_api_count(o->problems, "leftOut");
 
     JSON_FOREACH (problem, list_of(o)) {
-        if (strlist_has(&shown, ctl_api_text(problem, "summary")))
+        if (strlist_has(&shown, ctl_api_text(problem, "summary")) || find_outage(list_of(o), problem) != NULL)
             continue;
         if (shown.count < SUMMARIES_MAX)
             strlist_add(&shown, ctl_api_text(problem, "summary"));
@@ -82,7 +115,7 @@ void overview_print_state(const struct overview *o)
         print_line("      State: running");
 }
 
-static void print_affected(const json_t *problem)
+static void print_affected(const json_t *problem, int indent)
 {
     const json_t *names = json_object_get(problem, "affectedUnits"), *name;
     _cleanup_(strbuf_done) struct strbuf line = {0};
@@ -95,22 +128,48 @@ static void print_affected(const json_t *problem)
         strbuf_addf(&line, " and %" PRIu64 " more",
                     ctl_api_count(problem, "affectedCount") - json_array_size(names));
     if (line.size > 0)
-        print_line("%13saffected units: %s", "", line.text);
+        print_line("%*saffected units: %s", indent, "", line.text);
 }
 
-static void print_problem(const json_t *problem)
+/* 'is_cause': it stands below an outage. */
+static void print_problem(const json_t *problem, bool is_cause)
 {
+    const char *label = streq(ctl_api_text(problem, "severity"), "error") ? "Error" : "Warning";
+    const int indent = is_cause ? CAUSE_INDENT : PROBLEM_INDENT;
     const char *hostname = ctl_api_text(problem, "hostname");
     const bool on_machine = ctl_api_text(problem, "unit")[0] != '\0' && hostname[0] != '\0';
     const uint64_t since_ms = ctl_api_count(problem, "since"), now = wall_ms();
     _cleanup_(freep) char *span = moment_span(now > since_ms ? (now - since_ms) / 1000 : 0);
 
-    print_line("%11s: %s%s%s: %s", streq(ctl_api_text(problem, "severity"), "error") ? "Error" : "Warning",
-               ctl_api_text(problem, "summary"), on_machine ? " on " : "", on_machine ? hostname : "",
-               ctl_api_text(problem, "reason"));
-    print_affected(problem);
-    print_line("%13s%s%s%s; try: %s", "", ctl_api_text(problem, "kind"), since_ms > 0 ? " for " : "",
+    print_line("%*s: %s%s%s: %s", indent - 2, is_cause ? "cause" : label, ctl_api_text(problem, "summary"),
+               on_machine ? " on " : "", on_machine ? hostname : "", ctl_api_text(problem, "reason"));
+    print_affected(problem, indent);
+    print_line("%*s%s%s%s; try: %s", indent, "", ctl_api_text(problem, "kind"), since_ms > 0 ? " for " : "",
                since_ms > 0 ? span : "", ctl_api_text(problem, "advice"));
+}
+
+/* A cause of several outages has its reason only below the first one. */
+static void print_causes(const json_t *list, const json_t *outage)
+{
+    JSON_FOREACH (problem, list) {
+        if (is_symptom_of(problem, outage))
+            print_line("%*s: %s", CAUSE_INDENT - 2, "proxy", ctl_api_text(problem, "reason"));
+        else if (is_cause_of(problem, outage) && find_outage(list, problem) == outage)
+            print_problem(problem, true);
+        else if (is_cause_of(problem, outage))
+            print_line("%*s: %s", CAUSE_INDENT - 2, "cause", ctl_api_text(problem, "summary"));
+    }
+}
+
+void problems_print(const json_t *list)
+{
+    JSON_FOREACH (problem, list) {
+        if (find_outage(list, problem) != NULL)
+            continue;
+        print_problem(problem, false);
+        if (json_object_get(problem, "causes") != NULL)
+            print_causes(list, problem);
+    }
 }
 
 /* Returns the page's path in an installation from a package or the tarball, or else in the sources. */
@@ -127,8 +186,7 @@ static const char *emergency_page(void)
 
 void overview_print_problems(const struct overview *o)
 {
-    JSON_FOREACH (problem, list_of(o))
-        print_problem(problem);
+    problems_print(list_of(o));
     if (ctl_api_count(o->problems, "leftOut") > 0)
         print_line("%13sand %" PRIu64 " more problems", "", ctl_api_count(o->problems, "leftOut"));
     /* Scripts may rely on the problems being the last lines. */

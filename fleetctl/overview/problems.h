@@ -13,3 +13,6 @@ char *overview_summary(const struct overview *o);
 
 void overview_print_state(const struct overview *o); /* The first two lines of the status. */
 void overview_print_problems(const struct overview *o);
+
+/* Prints an array of problems, as GET /problems has them. The causes of an outage stand below it. */
+void problems_print(const json_t *list);

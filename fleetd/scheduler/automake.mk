@@ -130,6 +130,8 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \
 	fleetd/scheduler/problems/missing_files.c fleetd/scheduler/problems/missing_files.h \
 	fleetd/scheduler/problems/notices.c fleetd/scheduler/problems/notices.h \
+	fleetd/scheduler/problems/outage_causes.c fleetd/scheduler/problems/outage_causes.h \
+	fleetd/scheduler/problems/outages.c fleetd/scheduler/problems/outages.h \
 	fleetd/scheduler/problems/overdue_runs.c fleetd/scheduler/problems/overdue_runs.h \
 	fleetd/scheduler/problems/problems.c fleetd/scheduler/problems/problems.h \
 	fleetd/scheduler/problems/restarts.c fleetd/scheduler/problems/restarts.h \

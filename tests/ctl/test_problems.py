@@ -46,6 +46,33 @@ def test_a_degraded_status_names_the_emergency_page_on_a_terminal(b: Bench) -> N
     assert "emergency" not in b.expect(["status"], 0, [], "")[1]
 
 
+def test_the_causes_of_an_outage_stand_below_it(b: Bench) -> None:
+    def reference(one: dict[str, Any]) -> dict[str, Any]:
+        return {key: one[key] for key in ("kind", "unit", "machineID")}
+
+    four_replicas(b)
+    shop, blog = (problem("site-down", f"https://{name}.test is down", unit=f"{name}.service", causes=[reference(LOST)])
+                  for name in ("shop", "blog"))
+    failing = problem("site-failing", "requests to blog.service fail", unit="blog.service", severity="warning",
+                      partOf=reference(blog))
+    b.fake.on("GET", "/problems", json=problems(shop, blog, LOST, failing, DISK))
+    said = b.expect(["status"], 0, [], "")[1]
+    assert "degraded (https://shop.test is down, https://blog.test is down, node1 is low on disk space)" in said, said
+    assert said.endswith("""\
+      Error: https://shop.test is down: the reason
+             site-down; try: fleetctl help
+             cause: node2 is lost: the reason
+                    affected units: web@3.service and 11 more
+                    machine-lost; try: fleetctl help
+      Error: https://blog.test is down: the reason
+             site-down; try: fleetctl help
+             cause: node2 is lost
+             proxy: the reason
+    Warning: node1 is low on disk space: the reason
+             disk-low; try: fleetctl help
+"""), said
+
+
 def test_a_warning_is_no_emergency(b: Bench) -> None:
     four_replicas(b)
     b.fake.on("GET", "/problems", json=problems(DISK))

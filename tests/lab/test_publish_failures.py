@@ -96,7 +96,8 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     assert "responding with 500" in site.ctl(*problem["advice"].split()[1:])
     site.ctl(*problem["reason"].split("if the new revision 2 is the cause, run: fleetctl ")[1].split(), "--no-block")
     wait_until(lambda: "rollback" not in reported(site)["spread@"]["reason"], 60, "the advice to end with the rollback")
-    site.ctl("is-system-running")
+    down = {problem["unit"] for problem in json.loads(site.problems())["problems"] if problem["severity"] == "error"}
+    assert not down & {"closes.service", "left.service", "stopped.service", "stray.service"}, "a visitor has caused an error"
     site.ctl("apply", "/root/sites/closes.service")
     site.ctl("restart", "publish-config")
     assert lives(cluster.hosts, "publish-proxy.service") == proxies

@@ -76,13 +76,13 @@ static enum condition condition_of(const struct registry_unit *unit)
 }
 
 /* A unit that runs as wanted may have a value that a restore has lost, or a file that the cluster would now
- * refuse. Law 45 covers mirrors. */
+ * refuse. Law 45 covers mirrors, and law 48 sites. */
 static const struct problem *problem_of(const struct scheduler *scheduler, const char *unit)
 {
     for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++)
         for (const struct problem *problem = scheduler_problems(scheduler, kind); problem != NULL;
              problem = problem->next)
-            if (streq(problem->unit, unit) && kind != PROBLEM_MIRROR_BEHIND &&
+            if (streq(problem->unit, unit) && kind != PROBLEM_SITE_DOWN && kind != PROBLEM_MIRROR_BEHIND &&
                 kind != PROBLEM_FAILOVER_BLOCKED && kind != PROBLEM_OLD_DATA_KEPT &&
                 kind != PROBLEM_CLUSTER_UNFIT &&
                 (kind != PROBLEM_CREDENTIAL_MISSING || laws.restored_version == 0))

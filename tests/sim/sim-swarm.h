@@ -74,5 +74,5 @@ bool sim_sites_run(uint64_t seed, const uint8_t *mask);
 
 /* How the releases of all such runs have ended. A repair is a broken release to a site that failed before. */
 extern struct sim_url_counts {
-    unsigned rollbacks, pauses, repairs;
+    unsigned rollbacks, pauses, repairs, outages;
 } sim_url_counts;

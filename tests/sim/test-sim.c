@@ -409,6 +409,7 @@ static void test_releases_are_judged_by_their_url(void **state)
 {
     run_seeds(&site_mode, 1, SITE_SEEDS);
     assert_true(sim_url_counts.rollbacks > 0 && sim_url_counts.pauses > 0 && sim_url_counts.repairs > 0);
+    assert_true(sim_url_counts.outages > 0);
 }
 
 static void test_releases(void **state)

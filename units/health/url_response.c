@@ -14,8 +14,6 @@
 #define HURRIED_PAUSE_MS  500u /* A rollout may wait for the next response. */
 #define HURRY_MS          300000u
 #define LATE_PAUSE_MIN_MS 1000u
-#define LATE_PAUSE_MAX_MS 60000u
-#define NO_PAGE_PAUSE_MS  600000u
 
 bool url_status_is_served(unsigned status)
 {
@@ -94,11 +92,11 @@ uint64_t url_pause_ms(struct time_to_serve time, unsigned status, uint64_t age_m
     uint64_t ms;
 
     if (url_status_is_page(status))
-        return UINT64_MAX;
+        return URL_PAUSE_MAX_MS;
     if (url_status_is_served(status))
-        ms = within(age_ms, LATE_PAUSE_MIN_MS, NO_PAGE_PAUSE_MS);
+        ms = within(age_ms, LATE_PAUSE_MIN_MS, URL_PAUSE_MAX_MS);
     else if (age_ms >= patience_ms)
-        ms = within((age_ms - patience_ms) / 4, LATE_PAUSE_MIN_MS, LATE_PAUSE_MAX_MS);
+        ms = within((age_ms - patience_ms) / 4, LATE_PAUSE_MIN_MS, URL_PAUSE_MAX_MS);
     else
         ms = within(age_ms / 8, PAUSE_MIN_MS, age_ms < HURRY_MS ? HURRIED_PAUSE_MS : 4 * HURRIED_PAUSE_MS);
     /* The verdict needs a response from the end of the time to serve. */

@@ -19,6 +19,7 @@
     60000u /* For a URL with its redirects. The proxy lets a visitor wait as long. \
             */
 #define URL_RESPONSE_SLOW_MS 500u
+#define URL_PAUSE_MAX_MS     30000u /* Between two requests. So an outage is found without a visitor. */
 
 struct url_response {
     uint16_t status;
@@ -49,5 +50,5 @@ bool url_standing_holds_up(enum url_standing standing, bool is_proven);
 
 /* After how long a response with this status is late. */
 uint64_t url_patience_ms(struct time_to_serve time, unsigned status);
-/* The pause before the next request; UINT64_MAX: none is needed. The URL has given no page for 'age_ms'. */
+/* The pause before the next request. The URL has given no page for 'age_ms'. */
 uint64_t url_pause_ms(struct time_to_serve time, unsigned status, uint64_t age_ms);

@@ -23,7 +23,7 @@ struct watched_url {
     struct url_fetch *request; /* NULL: none is under way. */
     uint64_t asked_ms;         /* When the last request began. */
     uint64_t since_ms;         /* When its time to serve began. */
-    uint64_t due_ms;           /* Of the next request; UINT64_MAX: there is none. */
+    uint64_t due_ms;           /* Of the next request; UINT64_MAX: one is under way. */
 };
 
 struct url_watch {
@@ -59,7 +59,6 @@ static void on_response(unsigned status, void *data)
     struct url_watch *watch = url->watch;
     const struct url_response before = url->response;
     const uint64_t now_ms = uv_now(watch->timer.loop);
-    uint64_t pause_ms;
 
     url->request = NULL;
     if (has_become_worse(before.status, status))
@@ -70,11 +69,11 @@ static void on_response(unsigned status, void *data)
             !url_status_is_page(status) && now_ms - url->since_ms >= url_patience_ms(watch->time, status),
         .is_slow = now_ms - url->asked_ms > URL_RESPONSE_SLOW_MS,
     };
-    pause_ms = url_pause_ms(watch->time, status, now_ms - url->since_ms);
-    if (pause_ms != UINT64_MAX)
-        url->due_ms = now_ms + pause_ms;
-    else if (!url_status_is_page(before.status) && (now_ms < watch->confirm_ms || url->response.is_slow))
-        url->due_ms = MAX(now_ms, watch->confirm_ms); /* A first page is often slower than the next. */
+    url->due_ms = now_ms + url_pause_ms(watch->time, status, now_ms - url->since_ms);
+    if (url_status_is_page(status) && now_ms < watch->confirm_ms)
+        url->due_ms = MIN(url->due_ms, watch->confirm_ms);
+    else if (url_status_is_page(status) && !url_status_is_page(before.status) && url->response.is_slow)
+        url->due_ms = now_ms; /* A first page is often slower than the next. */
     wake(watch);
     if (!url_response_equals(before, url->response))
         watch->on_change(watch->data);

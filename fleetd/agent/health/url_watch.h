@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Requests the published URLs from one copy, until each has given a page (docs/design/rollouts.md). The
+/* Requests the published URLs from one copy, for as long as it is active (docs/design/rollouts.md). The
  * requests go to the copy's own ports, so no visitor's request and no other copy has a part in the result. */
 #pragma once
 

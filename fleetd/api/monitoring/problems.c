@@ -3,6 +3,7 @@
 
 #include "fleetd/api/monitoring/problems.h"
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/events/events.h"
 #include "fleetd/api/list_wait.h"
@@ -25,12 +26,11 @@ struct problem_list {
     bool settled;
 };
 
-/* All members but "parts" are always there. */
-static json_t *problem_json(const struct problem *problem, const char *hostname)
+/* Has the members that every problem has, and "parts". 'subject' is for the summary. */
+static json_t *problem_json(const struct problem *problem, const char *hostname, const char *subject)
 {
     const struct problem_kind_row *row = problem_kind_row(problem->kind);
-    _cleanup_(freep) char *summary =
-        problem_kind_summary(problem->kind, problem->unit[0] != '\0' ? problem->unit : hostname);
+    _cleanup_(freep) char *summary = problem_kind_summary(problem->kind, subject);
     json_t *json = json_object();
 
     http_json_set_text_or_empty(json, "kind", row->name);
@@ -49,11 +49,61 @@ static json_t *problem_json(const struct problem *problem, const char *hostname)
     return json;
 }
 
+static json_t *reference_json(const struct problem *problem)
+{
+    json_t *json = json_object();
+
+    http_json_set_text_or_empty(json, "kind", problem_kind_row(problem->kind)->name);
+    http_json_set_text_or_empty(json, "unit", problem->unit);
+    http_json_set_text_or_empty(json, "machineID", problem->machine_id);
+    return json;
+}
+
+/* A new leader has the problem before it knows which of the unit's URLs are down. */
+static char *url_of_outage(const struct api_request *request, const struct problem *problem)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), problem->unit);
+
+    if (problem->parts.count > 0)
+        return xstrdup(problem->parts.items[0]);
+    if (unit == NULL || registry_wanted_requirements(unit)->publish.count == 0)
+        return xstrdup(problem->unit);
+    return published_url_text(&registry_wanted_requirements(unit)->publish.urls[0]);
+}
+
+static json_t *outage_json(const struct api_request *request, const struct problem *problem)
+{
+    const struct problem *causes[PROBLEM_CAUSES_MAX];
+    const size_t count = scheduler_problem_causes(api_scheduler(request), problem, causes);
+    _cleanup_(freep) char *url = url_of_outage(request, problem);
+    json_t *json = problem_json(problem, "", url), *references = json_array();
+
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(references, reference_json(causes[i]));
+    http_json_set_text_or_empty(json, "url", url);
+    json_object_set_new(json, "causes", references);
+    return json;
+}
+
+/* Failing requests are a symptom of their site's outage. */
+static void set_outage(const struct api_request *request, const struct problem *problem, json_t *json)
+{
+    for (const struct problem *outage = scheduler_problems(api_scheduler(request), PROBLEM_SITE_DOWN);
+         outage != NULL; outage = outage->next)
+        if (streq(outage->unit, problem->unit))
+            json_object_set_new(json, "partOf", reference_json(outage));
+}
+
 json_t *api_problem_json(const struct api_request *request, const struct problem *problem)
 {
-    json_t *json = problem_json(problem, registry_machine_name(api_registry(request), problem->machine_id));
+    const char *hostname = registry_machine_name(api_registry(request), problem->machine_id);
+    json_t *json = problem->kind == PROBLEM_SITE_DOWN
+                       ? outage_json(request, problem)
+                       : problem_json(problem, hostname, problem->unit[0] != '\0' ? problem->unit : hostname);
     _cleanup_(strlist_done) struct strlist names = {0};
 
+    if (problem->kind == PROBLEM_SITE_FAILING)
+        set_outage(request, problem, json);
     http_json_set_count(
         json, "affectedCount",
         scheduler_affected_units(api_scheduler(request), problem, AFFECTED_NAMED_MAX, &names));
@@ -109,7 +159,7 @@ json_t *api_problems_without_leader(const char *why, uint64_t since_wall_ms, con
                                     .advice = advice};
     const struct problem_list list = {.items = json_array(), .errors = 1};
 
-    json_array_append_new(list.items, problem_json(&problem, ""));
+    json_array_append_new(list.items, problem_json(&problem, "", ""));
     if (stopped->count > 0)
         name_stopped_units(json_array_get(list.items, 0), why, stopped);
     return list_json(&list);

@@ -82,6 +82,7 @@ static char *cause_of(const struct api_request *request, const json_t *problem)
         registry_unit(api_registry(request), json_string_value(json_object_get(problem, "unit")));
 
     switch (problem_kind_from_string(json_string_value(json_object_get(problem, "kind")))) {
+    case PROBLEM_SITE_DOWN: return unit != NULL ? cause_of_unit(request, unit, CHAIN_MAX) : NULL;
     case PROBLEM_MACHINE_LOST:
     case PROBLEM_MACHINE_MISSING:
     case PROBLEM_MACHINE_HUNG:
@@ -101,6 +102,19 @@ static char *cause_of(const struct api_request *request, const json_t *problem)
     }
 }
 
+/* An outage shares the cause of its first cause, and its symptom shares it, too. */
+static const json_t *find_origin(const json_t *problems, const json_t *problem)
+{
+    const json_t *outage = json_object_get(problem, "partOf"), *other;
+    size_t i;
+
+    json_array_foreach (outage != NULL ? problems : NULL, i, other)
+        if (json_equal(json_object_get(other, "kind"), json_object_get(outage, "kind")) &&
+            json_equal(json_object_get(other, "unit"), json_object_get(outage, "unit")))
+            problem = other;
+    return json_array_get(json_object_get(problem, "causes"), 0) ?: problem;
+}
+
 void overview_add_causes(const struct overview_view *view, json_t *json)
 {
     _cleanup_(name_set_done) struct name_set causes = {0};
@@ -108,7 +122,8 @@ void overview_add_causes(const struct overview_view *view, json_t *json)
     json_t *problem;
 
     json_array_foreach (json_object_get(json, "problems"), i, problem) {
-        _cleanup_(freep) char *cause = cause_of(view->request, problem);
+        _cleanup_(freep) char *cause =
+            cause_of(view->request, find_origin(json_object_get(json, "problems"), problem));
 
         http_json_set_text(problem, "cause", cause);
         if (cause != NULL)

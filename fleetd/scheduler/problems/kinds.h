@@ -5,9 +5,11 @@
 
 #include "raftstore/registry/events/events.h"
 
-/* In the order in which problems are listed: errors first, and causes before their effects. */
+/* In the order in which problems are listed: errors first. Outages lead, and otherwise causes come before
+ * their effects. */
 enum problem_kind {
     PROBLEM_NO_LEADER,
+    PROBLEM_SITE_DOWN,
     PROBLEM_MACHINE_LOST,
     PROBLEM_MACHINE_MISSING,
     PROBLEM_MACHINE_HUNG,
@@ -50,12 +52,15 @@ enum problem_kind {
     PROBLEM_KIND_COUNT,
 };
 
-/* In 'summary' and 'advice', "%s" is the subject: the unit, or else the machine's host name. */
+/* In 'summary' and 'advice', "%s" is the subject: the unit, or else the machine's host name. The summary of
+ * site-down has its URL instead. */
 struct problem_kind_row {
     const char *name;
     enum severity severity;
     const char *summary;
     const char *advice; /* A command. A finding may have a better one. */
+    bool stops_units;   /* It can be the cause of an outage. */
+    bool needs_reports; /* Only a machine's reports can show that it has ended. */
 };
 
 const struct problem_kind_row *problem_kind_row(enum problem_kind kind);

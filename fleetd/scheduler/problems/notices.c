@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/problems/outage_causes.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/contents.h"
@@ -27,6 +28,13 @@ static bool causes(const struct scheduler *scheduler, const struct registry_noti
     case SEVERITY_WARNING: return kind == PROBLEM_NOTICE_WARNING;
     default: return kind == PROBLEM_NOTICE_OVERDUE && notice_is_overdue(notice, scheduler_wall_ms(scheduler));
     }
+}
+
+bool problems_proxy_reports_failure(const struct scheduler *scheduler, const char *unit)
+{
+    const struct registry_notice *notice = registry_notice(scheduler->registry, unit, REQUESTS_TOPIC);
+
+    return notice != NULL && causes(scheduler, notice, PROBLEM_SITE_FAILING);
 }
 
 static void add_reason(struct strbuf *reason, const struct registry_notice *notice)
@@ -51,6 +59,17 @@ static char *advice_of_proxy(const struct registry_unit *author)
     return problem_advice("fleetctl journal %s", parts.count > 0 ? parts.items[0] : author->name);
 }
 
+/* Whether the failure has an explanation other than the unit's release at this time. */
+static bool has_other_cause(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            uint64_t release_wall_ms)
+{
+    for (const struct problem *lost = scheduler->problems->open[PROBLEM_MACHINE_LOST]; lost != NULL;
+         lost = lost->next)
+        if (lost->since_wall_ms >= release_wall_ms)
+            return true;
+    return outage_find_causes(scheduler, unit).down_need != NULL;
+}
+
 /* Names the rollback if a release may be the cause. A second rollback would bring that release back. */
 static char *reason_of_site(const struct scheduler *scheduler, const struct registry_notice *notice)
 {
@@ -64,7 +83,8 @@ static char *reason_of_site(const struct scheduler *scheduler, const struct regi
     /* A restart or a new credential is a revision too, but a rollback does not undo it. */
     while (release > unit->revisions && release[-1].content == release->content)
         release--;
-    if (release->back || release->wall_ms + RECENT_RELEASE_MS < scheduler_wall_ms(scheduler))
+    if (release->back || release->wall_ms + RECENT_RELEASE_MS < scheduler_wall_ms(scheduler) ||
+        has_other_cause(scheduler, unit, release->wall_ms))
         return xstrdup(notice->text);
     return xasprintf("%s; if the new revision %u is the cause, run: %s", notice->text, release->number,
                      rollback);

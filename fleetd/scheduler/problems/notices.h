@@ -11,3 +11,6 @@ void problems_find_in_notices(const struct scheduler *scheduler, const char *uni
 
 /* Has the units examined whose notices have become overdue, because no change marks them. */
 void problems_note_overdue_notices(struct scheduler *scheduler);
+
+/* Whether a proxy reports that the requests to the unit's site fail. */
+bool problems_proxy_reports_failure(const struct scheduler *scheduler, const char *unit);

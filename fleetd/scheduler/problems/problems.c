@@ -188,6 +188,9 @@ bool scheduler_is_settled(const struct scheduler *scheduler)
          unit = registry_next_rollout(unit))
         if (registry_rollout(unit)->state == ROLLOUT_RUNNING)
             return false;
+    HOST_FOREACH (host, &scheduler->index.silent)
+        if (host->state == MACHINE_SUSPECTED && !host->removed)
+            return false;
     return !scheduler->detector.expecting && problems->pending_count == 0 &&
            problems->queues[QUEUE_NOW] == NULL && problems->queues[QUEUE_SOON] == NULL;
 }

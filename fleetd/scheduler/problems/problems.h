@@ -20,7 +20,7 @@ struct problem {
     const char *unit, *machine_id; /* "": none. */
     uint64_t since_wall_ms;
     char *reason, *advice;
-    struct strlist parts;        /* What it combines: the topics of notices, or the IDs of kept copies. */
+    struct strlist parts;        /* What it combines: topics of notices, IDs of kept copies, or URLs. */
     struct problem *prev, *next; /* Of the same kind, the oldest first. */
 };
 
@@ -32,8 +32,14 @@ size_t scheduler_problem_count(const struct scheduler *scheduler, enum problem_k
 size_t scheduler_affected_units(const struct scheduler *scheduler, const struct problem *problem, size_t max,
                                 struct strlist *names);
 
-/* Whether nothing is on its way that may become a problem: no unit starts, stops or waits, and no rollout
- * runs. */
+#define PROBLEM_CAUSES_MAX 16u
+
+/* The open problems that explain an outage. Returns their number, which is 0 for any other kind. */
+size_t scheduler_problem_causes(const struct scheduler *scheduler, const struct problem *problem,
+                                const struct problem *ret[PROBLEM_CAUSES_MAX]);
+
+/* Whether nothing is on its way that may become a problem: no unit starts, stops or waits, no rollout runs,
+ * and no machine has just fallen silent. */
 bool scheduler_is_settled(const struct scheduler *scheduler);
 
 /* Whether scheduler_expects_machines(), and the leader is so new that most machines may not have connected.

@@ -88,6 +88,8 @@ struct problems {
     struct spare_room spare_room;
     struct conflicts conflicts;
     struct unfit unfit;
+    bool sites_are_due;            /* All sites are to be examined (outages.h), */
+    uint64_t sites_ready_ms;       /* but not before this time. */
     struct name_set missing_files; /* By hash. */
     bool knows_files;              /* The file store has said which files it lacks. */
 };

@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/problems/missing_files.h"
 #include "fleetd/scheduler/problems/notices.h"
+#include "fleetd/scheduler/problems/outages.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/problems/units.h"
 #include "raftstore/registry/notices.h"
@@ -37,6 +38,10 @@ static char *advice_of(const struct scheduler *scheduler, const struct problem *
 static void store(struct scheduler *scheduler, struct problem *problem)
 {
     const struct problem_kind_row *row = problem_kind_row(problem->kind);
+    /* An event has no summary, so that of an outage gets its URL in the reason. */
+    _cleanup_(freep) char *reason = problem->kind == PROBLEM_SITE_DOWN && problem->parts.count > 0
+                                        ? xasprintf("%s: %s", problem->parts.items[0], problem->reason)
+                                        : xstrdup(problem->reason);
     uint64_t since_wall_ms;
 
     scheduler_problem_begins(scheduler, &(struct registry_problem){
@@ -45,7 +50,7 @@ static void store(struct scheduler *scheduler, struct problem *problem)
                                             .machine_id = (char *)problem->machine_id,
                                             .severity = row->severity,
                                             .since_wall_ms = problem->since_wall_ms,
-                                            .reason = problem->reason,
+                                            .reason = reason,
                                         });
     since_wall_ms = scheduler_problem_since(scheduler, row->name, problem->unit, problem->machine_id);
     if (since_wall_ms != 0)
@@ -77,13 +82,43 @@ static uint64_t track(struct scheduler *scheduler, struct subject *subject, stru
     problem->reason = TAKE_PTR(finding->reason);
     problem->advice = finding->advice != NULL ? TAKE_PTR(finding->advice) : advice_of(scheduler, problem);
     strlist_copy(&problem->parts, &finding->parts);
+    if (!tracked->is_open && problem->kind != PROBLEM_SITE_DOWN &&
+        problem_kind_row(problem->kind)->severity == SEVERITY_ERROR)
+        outages_note_error(scheduler);
     if (!tracked->is_open)
         tracked_open(scheduler->problems, tracked);
     store(scheduler, problem);
     return UINT64_MAX;
 }
 
-static void end_others(struct scheduler *scheduler, struct subject *subject)
+static bool is_silent(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && !host->removed && host->state != MACHINE_READY;
+}
+
+/* Whether the machine that could show the end of the problem does not report. A unit that is free to move
+ * leaves its problems behind. */
+static bool is_out_of_sight(const struct scheduler *scheduler, const struct subject *subject,
+                            const struct findings *findings, const struct problem *problem)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, problem->unit);
+    const struct registry_home *home = unit != NULL ? registry_home_of(scheduler->registry, unit) : NULL;
+
+    if (!problem_kind_row(problem->kind)->needs_reports)
+        return false;
+    if (subject->type != SUBJECT_UNIT)
+        return is_silent(scheduler, problem->machine_id);
+    if (unit == NULL || unit->desired != UNIT_STATE_LAUNCHED)
+        return false;
+    if (unit->requirements->global && problem->machine_id[0] != '\0')
+        return is_silent(scheduler, problem->machine_id);
+    return findings->absent_machine != NULL || (home != NULL && is_silent(scheduler, home->machine_id));
+}
+
+/* A problem ends only when the leader can see that it is gone. */
+static void end_others(struct scheduler *scheduler, struct subject *subject, const struct findings *findings)
 {
     struct tracked *tracked, *next;
 
@@ -94,6 +129,8 @@ static void end_others(struct scheduler *scheduler, struct subject *subject)
             tracked->is_found = false;
             continue;
         }
+        if (tracked->is_open && is_out_of_sight(scheduler, subject, findings, problem))
+            continue;
         if (tracked->is_open)
             scheduler_problem_ends(scheduler, problem_kind_row(problem->kind)->name, problem->unit,
                                    problem->machine_id);
@@ -169,6 +206,7 @@ static void find(const struct scheduler *scheduler, struct subject *subject, str
         unfit_find(scheduler, subject->name, out);
         problems_find_in_notices(scheduler, subject->name, out);
         problems_find_in_unit(scheduler, subject->name, out);
+        outages_find(scheduler, subject->name, out);
         break;
     case SUBJECT_MACHINE: problems_find_in_machine(scheduler, subject->name, out); break;
     default: problems_find_in_cluster(scheduler, out); break;
@@ -196,7 +234,7 @@ static size_t examine(struct scheduler *scheduler, struct subject *subject)
     note_generation(scheduler, subject);
     for (size_t i = 0; i < findings.count; i++)
         due_ms = earlier_ms(due_ms, track(scheduler, subject, &findings.items[i]));
-    end_others(scheduler, subject);
+    end_others(scheduler, subject, &findings);
     subject_set_absent_machine(problems, subject, findings.absent_machine);
     if (due_ms < scheduler->now_ms + QUEUE_LATER_MS)
         subject_enqueue(problems, subject, QUEUE_SOON, scheduler->now_ms);
@@ -301,20 +339,22 @@ void scheduler_review_problems(struct scheduler *scheduler, struct effects *out)
                             scheduler->now_ms);
         else
             note_unit(scheduler, mark->unit);
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
+        outages_note_unit(scheduler, mark->found);
     while ((subject = subject_next_due(problems)) != NULL && subject->due_ms <= scheduler->now_ms &&
            budget_ready_ms(&problems->budget, examination_rate, 1) <= scheduler->now_ms)
         budget_charge(&problems->budget, examination_rate, (uint32_t)examine_or_postpone(scheduler, subject),
                       scheduler->now_ms);
+    outages_review(scheduler, out);
 }
 
 uint64_t scheduler_problems_deadline_ms(const struct scheduler *scheduler)
 {
     const struct subject *subject = subject_next_due(scheduler->problems);
     const uint64_t ready_ms = budget_ready_ms(&scheduler->problems->budget, examination_rate, BATCH_COST);
+    const uint64_t other_ms = earlier_ms(spare_room_deadline_ms(scheduler), outages_deadline_ms(scheduler));
 
-    if (subject == NULL)
-        return spare_room_deadline_ms(scheduler);
-    return earlier_ms(later_ms(subject->due_ms, ready_ms), spare_room_deadline_ms(scheduler));
+    return subject != NULL ? earlier_ms(later_ms(subject->due_ms, ready_ms), other_ms) : other_ms;
 }
 
 void scheduler_set_cluster_health(struct scheduler *scheduler, const struct cluster_health *health)

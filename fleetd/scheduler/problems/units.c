@@ -491,6 +491,14 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
 
 /* ---- units without a machine ---- */
 
+/* A new leader waits again for a machine that an earlier one has found lost. */
+static bool is_lost(const struct scheduler *scheduler, const struct registry_machine *machine)
+{
+    const enum machine_state state = scheduler_machine_state(scheduler, machine->id);
+
+    return state == MACHINE_LOST || (state == MACHINE_EXPECTED && machine->lost);
+}
+
 /* The lost machine where the unit was, and where it could be again; NULL: none. */
 static const char *lost_machine_of(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -498,19 +506,28 @@ static const char *lost_machine_of(const struct scheduler *scheduler, const stru
          copy = registry_next_copy(copy)) {
         const struct registry_machine *machine = registry_machine(scheduler->registry, copy->machine_id);
 
-        if (machine != NULL && machine->registered &&
-            scheduler_machine_state(scheduler, machine->id) == MACHINE_LOST &&
+        if (machine != NULL && machine->registered && is_lost(scheduler, machine) &&
             plan_allows(scheduler_plan(scheduler), unit->name, machine->id))
             return machine->id;
     }
     return NULL;
 }
 
+static bool is_open(const struct scheduler *scheduler, const struct registry_unit *unit,
+                    enum problem_kind kind)
+{
+    const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit->name);
+    const struct tracked *tracked = subject != NULL ? tracked_find(subject, kind, "") : NULL;
+
+    return tracked != NULL && tracked->is_open;
+}
+
+/* The problem of the lost machine stands for this one, unless this one has begun before. */
 static void find_unplaced(const struct scheduler *scheduler, const struct registry_unit *unit,
                           const struct scheduler_status *status, struct findings *out)
 {
     out->absent_machine = status->blocked ? NULL : lost_machine_of(scheduler, unit);
-    if (out->absent_machine == NULL)
+    if (out->absent_machine == NULL || is_open(scheduler, unit, PROBLEM_UNIT_UNPLACED))
         findings_add(out, PROBLEM_UNIT_UNPLACED, "", xstrdup(status->reason))->advice =
             xstrdup(status->advice);
 }

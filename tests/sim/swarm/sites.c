@@ -120,6 +120,7 @@ static void run_for(uint64_t ms)
     for (const uint64_t end_ms = sim.now_ms + ms; sim.now_ms < end_ms;) {
         sim_run_until(earlier_ms(sim.now_ms + LOOK_MS, end_ms));
         urls_law_look();
+        outages_law_look();
     }
 }
 
@@ -172,6 +173,7 @@ static void make_trouble(const struct deed *deed)
     run_for(1000);
     sim_fleetd_start(host);
     urls_law_restarted();
+    outages_law_restarted();
 }
 
 static bool has_no_rollout(void)
@@ -234,6 +236,7 @@ bool sim_sites_run(uint64_t seed, const uint8_t *mask)
     sim_begin(seed, HOSTS + 1, HOSTS);
     sim.sparing = sim.members_leave = sim.calm = sim.hosts[HOSTS].is_copy = true;
     urls_law_begin(&site.shape);
+    outages_law_begin(site.shape.unit);
     if (setjmp(fails) != 0) {
         sim_pages_are_down = false;
         return false; /* The run's memory is not freed: its state is broken. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by sites.c, which releases one published unit again and again, and law-urls.c. */
+/* Shared by sites.c, which releases one published unit again and again, law-urls.c and law-outages.c. */
 #pragma once
 
 #include "tests/sim/sim-pages.h"
@@ -24,3 +24,7 @@ void urls_law_restarted(void);
 void urls_law_look(void);
 /* No rollout is running any more. */
 void urls_law_at_rest(void);
+
+void outages_law_begin(const char *unit);
+void outages_law_restarted(void);
+void outages_law_look(void);

@@ -128,6 +128,26 @@ static void test_problems(void **state)
     assert_int_equal(w->status, 503);
 }
 
+static void test_an_outage_names_its_url_and_its_causes(void **state)
+{
+    const struct problem lost = problem_of(PROBLEM_MACHINE_LOST, "", ID_B),
+                         failing = problem_of(PROBLEM_SITE_FAILING, "web.service", "");
+    struct problem down = problem_of(PROBLEM_SITE_DOWN, "web.service", "");
+    struct world *w = *state;
+
+    two_machines(w);
+    strlist_add(&down.parts, "https://shop.test");
+    w->scheduler.problems[PROBLEM_SITE_DOWN] = &down;
+    w->scheduler.problems[PROBLEM_MACHINE_LOST] = &lost;
+    w->scheduler.problems[PROBLEM_SITE_FAILING] = &failing;
+    ask(w, "GET", V1 "/problems", NULL);
+    assert_has(w, "\"summary\":\"https://shop.test is down\"");
+    assert_has(w, "\"url\":\"https://shop.test\"");
+    assert_has(w, "\"causes\":[{\"kind\":\"machine-lost\",\"machineID\":\"" ID_B "\",\"unit\":\"\"}]");
+    assert_has(w, "\"partOf\":{\"kind\":\"site-down\",\"machineID\":\"\",\"unit\":\"web.service\"}");
+    strlist_done(&down.parts);
+}
+
 static void test_many_problems_are_counted(void **state)
 {
     enum { COUNT = API_PROBLEMS_MAX + 7 };
@@ -533,6 +553,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lists_wait_for_a_change, world_setup_newest, world_teardown),
         TEST(test_no_list_waits_beside_an_older_host),
         NEWEST(test_problems),
+        NEWEST(test_an_outage_names_its_url_and_its_causes),
         NEWEST(test_many_problems_are_counted),
         NEWEST(test_new_cluster_has_every_kind_at_zero),
         NEWEST(test_instances),

@@ -24,6 +24,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-moving \
 	tests/unit/scheduler/test-needs \
 	tests/unit/scheduler/test-notes \
+	tests/unit/scheduler/test-outages \
 	tests/unit/scheduler/test-own-files \
 	tests/unit/scheduler/test-prepare \
 	tests/unit/scheduler/test-problems \

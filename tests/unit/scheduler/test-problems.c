@@ -748,6 +748,11 @@ static void test_units_are_folded_into_a_lost_machine(void **state)
     assert_problems_for(&w, TTL_MS / 2, "");
     advance(&w, TTL_MS);
     assert_problems_for(&w, 2 * QUEUE_LATER_MS, "machine-lost b [x.service]");
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "c");
+    advance(&w, TTL_MS / 2);
+    assert_problems_for(&w, 2 * TTL_MS, "machine-lost b [x.service]");
     is_removed(&w, "b");
     advance(&w, QUEUE_LATER_MS);
     assert_problems(&w, "unit-unplaced x.service");

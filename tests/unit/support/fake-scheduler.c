@@ -599,6 +599,14 @@ size_t scheduler_affected_units(const struct scheduler *scheduler, const struct 
     return names->count;
 }
 
+/* The first lost machine explains each outage. */
+size_t scheduler_problem_causes(const struct scheduler *scheduler, const struct problem *problem,
+                                const struct problem *ret[PROBLEM_CAUSES_MAX])
+{
+    ret[0] = scheduler->problems[PROBLEM_MACHINE_LOST];
+    return ret[0] != NULL;
+}
+
 enum condition scheduler_condition(const struct scheduler *scheduler, const struct registry_unit *unit,
                                    const char *machine_id, char **ret_reason)
 {

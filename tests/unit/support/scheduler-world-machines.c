@@ -123,6 +123,14 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     if (item->serving >= FLEET__SERVING__SERVING_NOT_YET)
         report->serving_fault = xstrdup("nothing listens");
     report->gone = gone;
+    if (item->url_status != 0) {
+        Fleet__UrlResponse *response = NEW0(Fleet__UrlResponse);
+
+        fleet__url_response__init(response);
+        response->status = item->url_status;
+        report->urls = xmemdup(&response, sizeof(Fleet__UrlResponse *));
+        report->n_urls = 1;
+    }
     if (item->port != 0)
         report->ports = ports_new(item->port, &report->n_ports);
     if (item->surge_port != 0) {

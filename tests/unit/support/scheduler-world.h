@@ -34,6 +34,7 @@ struct item {
     uint64_t asked;            /* As in its report; 0: this fleetd is too old to report it. */
     uint64_t busy_until_ms;    /* When the agent is done with the unit, if agents work by themselves. */
     unsigned port, surge_port; /* The host's ports for the announced port 80; 0: none. */
+    unsigned url_status;       /* The response for its first URL; 0: it reports none. */
     const char *error;         /* NULL: none. */
     const char *preparing;     /* The progress of a preparation; NULL: there is none. */
     const char *last_exit;     /* NULL: unknown. */

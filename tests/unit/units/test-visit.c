@@ -216,9 +216,9 @@ static void test_times(void **state)
             age_ms += url_pause_ms(*rows[i].time, rows[i].status, age_ms);
         assert_int_equal(age_ms, rows[i].patience_ms);
     }
-    assert_true(url_pause_ms(usual, 200, 0) == UINT64_MAX);
-    assert_int_equal(url_pause_ms(usual, 500, TIME_TO_SERVE_MAX_MS), 60000);
-    assert_int_equal(url_pause_ms(usual, 404, TIME_TO_SERVE_MAX_MS), 600000);
+    assert_int_equal(url_pause_ms(usual, 200, 0), 30000);
+    assert_int_equal(url_pause_ms(usual, 500, TIME_TO_SERVE_MAX_MS), 30000);
+    assert_int_equal(url_pause_ms(usual, 404, TIME_TO_SERVE_MAX_MS), 30000);
 }
 
 int main(void)
