@@ -182,6 +182,9 @@ def test_store_accepts_only_files_that_have_vanished(b: Bench) -> None:
 
 # ---- alerts ----
 
+# Each reading of the uptime is a minute later.
+UPTIME = 'echo >>"$STATE/minutes"; echo $((60 * $(wc -l <"$STATE/minutes")))'
+
 # The cluster's only problem is the notice. The receiver limits its rate: it refuses three requests before each message.
 CURL = """
 cd "$STATE"
@@ -203,7 +206,7 @@ if [[ $3 = --clear ]]; then rm -f notice; else touch notice; echo >>warnings; fi
 
 
 def test_alerts_about_a_receiver_cause_no_further_ones(b: Bench) -> None:
-    env = pretend(b, curl=CURL, fleetctl=NOTIFY, sleep="exec /bin/sleep 0.05")
+    env = pretend(b, curl=CURL, cut=UPTIME, fleetctl=NOTIFY, sleep="exec /bin/sleep 0.05")
     env |= defaults("alerts") | {"WEBHOOK_URL": "http://receiver.test/"}
     b.file("received", "")
     with subprocess.Popen([TOP / "addons/alerts/bin/alerts", "run"], env=env, start_new_session=True,
@@ -229,10 +232,10 @@ def test_alerts_resolve_a_notice_only_when_it_is_good(b: Bench) -> None:
         return json.dumps({"problems": [{"kind": f"notice-{kind}", "unit": "db.service", "machineID": machine, "hostname": "",
                                          "severity": "error", "summary": kind, "reason": f"backup: {reason}"}]})
 
-    env = pretend(b, curl=LISTS, fleetctl="true", sleep="exec /bin/sleep 0.05")
+    env = pretend(b, curl=LISTS, cut=UPTIME, fleetctl="true", sleep="exec /bin/sleep 0.05")
     env |= defaults("alerts") | {"HEARTBEAT_URL": "http://receiver.test/"}
-    b.file("lists", "\n".join([problem("overdue", "m1", "old"), problem("error", "m1", "full"), problem("error", "m2", "full"),
-                               '{"problems": []}\n']))
+    b.file("lists", "\n".join([*2 * [problem("overdue", "m1", "old")], problem("error", "m1", "full"),
+                               problem("error", "m2", "full"), *2 * ['{"problems": []}'], ""]))
     with subprocess.Popen([TOP / "addons/alerts/bin/alerts", "run"], env=env, start_new_session=True, text=True,
                           stdout=subprocess.PIPE) as alerts:
         try:
@@ -247,7 +250,7 @@ def test_alerts_resolve_a_notice_only_when_it_is_good(b: Bench) -> None:
 # The receiver refuses the first request, and each long message.
 CHAT = """
 cd "$STATE"
-[[ $* != */problems ]] || { [ ! -e listed ] || /bin/sleep 300; touch listed; exec cat problems; }
+[[ $* != */problems ]] || exec cat problems
 cat >/dev/null
 [ -e refused ] || { touch refused; exec echo 503; }
 (($(wc -c <webhook/body) <= 2000)) || { touch too-long; exec echo 400; }
@@ -260,7 +263,7 @@ def test_alerts_divide_a_flood_into_short_messages(b: Bench) -> None:
     def received() -> str:
         return Path(b.folder, "received").read_text()
 
-    env = pretend(b, curl=CHAT, fleetctl="true", sleep="exec /bin/sleep 0.05")
+    env = pretend(b, curl=CHAT, cut=UPTIME, fleetctl="true", sleep="exec /bin/sleep 0.05")
     env |= defaults("alerts") | {"WEBHOOK_URL": "http://receiver.test/"}
     b.file("problems", json.dumps({"problems": [
         {"kind": "failed", "unit": f"u{n}" if n else "", "severity": "error", "summary": f"p{n}", "reason": "<" * 20}

@@ -110,7 +110,7 @@ def test_the_page(cluster: Cluster) -> None:
     receiver.wait("[fleet] RESOLVED: web.service has failed")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="ci", deadline_s=400)
 def test_its_host_loses_power(cluster: Cluster) -> None:
     """The host is the leader, too, and all timeouts are the defaults."""
     receiver = Receiver(cluster)
@@ -125,7 +125,7 @@ def test_its_host_loses_power(cluster: Cluster) -> None:
     receiver.host.write("/root/received", "")
     home.power_cut()
     begin = time.monotonic()
-    receiver.wait(f"ERROR: {home.name} is lost", deadline_s=60)
+    receiver.wait(f"ERROR: {home.name} is lost", deadline_s=90)
     print(f"       the receiver has the message after {time.monotonic() - begin:.0f} s")
     receiver.wait("open.service has failed")
     beats = wait_until(lambda: receiver.requests("/beat"), 60, "two heartbeats", accept=lambda found: len(found) >= 2)
@@ -141,8 +141,8 @@ def test_its_host_loses_power(cluster: Cluster) -> None:
     assert not [request for request in receiver.requests("/hook") if "RESOLVED" in request["body"]]
     home.boot()
     third.boot()
-    receiver.wait("RESOLVED: no leader")
-    receiver.wait(f"RESOLVED: {home.name} is lost")
+    receiver.wait("RESOLVED: no leader", deadline_s=90)
+    receiver.wait(f"RESOLVED: {home.name} is lost", deadline_s=90)
     wait_until(lambda: receiver.requests("/beat")[-1]["at"] > since, 40, "the next heartbeat")
 
 
@@ -245,7 +245,7 @@ def test_lost_writes(cluster: Cluster) -> None:
 
     wait_rounds(cluster, besides=mirror)
     home.boot()
-    receiver.wait(f"{home.name} keeps the data from before the failover", deadline_s=120)
+    receiver.wait(f"{home.name} keeps the data from before the failover", deadline_s=150)
     cluster.ctl(mirror, "stop", "db.service")
     cluster.ctl(mirror, "move", "--mirror", "db.service")
     receiver.wait(f"from {mirror.name} to its mirror; the writes of at most")
@@ -278,3 +278,33 @@ def test_a_failing_site_is_sent_beside_another_warning(cluster: Cluster) -> None
     begin = time.monotonic()
     visit(site, "web", first, "1/s")
     print(f"       the alert came after {receiver.wait('http://web.test', deadline_s=120)['at'] - begin:.0f} s")
+
+
+@lab_test(tier="long", topic="publishing", hosts=2, deadline_s=500)
+def test_an_outage_without_visitors_is_one_error(cluster: Cluster) -> None:
+    site, receiver, first = Site(cluster, interval="1h"), Receiver(cluster), cluster.hosts[0]
+    site.ctl("apply", PUBLISH)
+    apply_alerts(cluster, WEBHOOK_URL=f"{receiver.url}/hook")
+    first.write("/root/site/server.py", SERVER)
+    first.write("/root/site/db.service", "[Service]\nExecStart=/usr/bin/python3 -m http.server 5432\n"
+                "ExecStartPost=/bin/rm -f /run/broken\nExecStopPost=/bin/touch /run/broken\n[X-Fleet]\nAnnounce=5432\n")
+    first.write("/root/site/web.service", "[Service]\nExecStart=/usr/bin/python3 -S %Y/server.py 500 /\n"
+                "[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\nPublish=http://web.test\nNeeds=db\n")
+    site.ctl("apply", "/root/site")
+    receiver.wait("Alerts now run")
+    first.systemctl("kill", "--signal=KILL", "db.service")
+    text = json.loads(receiver.wait("web.test")["body"])["text"]
+    assert text.startswith("[fleet] ERROR: http://web.test is down: web.service responds with 500"), text
+    assert "rollback" not in text, text
+    assert "\n[fleet]   cause: db.service has failed" in text, text
+    print(said := cluster.ctl(first, "status", check=False).stdout)
+    assert "Error: http://web.test is down" in said and "cause: db.service has failed" in said, said
+    site.ctl("restart", "db")
+    receiver.wait("RESOLVED: http://web.test is down", deadline_s=120)
+    assert len(receiver.requests("/hook")) == 3, receiver.requests("/hook")
+
+    # Only the regular request can find an error without a cause.
+    first.write("/run/broken", "")
+    wait_until(lambda: problem(cluster, "site-down"), 70, "the next outage")
+    site.ctl("stop", "web")
+    wait_until(lambda: not problem(cluster, "site-down"), 20, "a stop to end the outage")
