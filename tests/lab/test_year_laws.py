@@ -16,6 +16,7 @@ from year.visitor import SITES
 TOPIC = "year"
 SHARED = True
 NEEDS = Needs(hosts=1)
+DOWN, UP = "ERROR: https://shop.test is down: it has no active instance", "RESOLVED: https://shop.test is down"
 
 
 def visits(marks: str, site: str = "shop", interval_s: int = 10) -> list[laws.Visit]:
@@ -42,30 +43,56 @@ def test_outages() -> None:
     long = "+" + "-" * 13
     for marks, alerts_at, count in [(long[:-1], [0], 0), (long, [0], 1), (long, [130], 0), (long, [9, 131], 1),
                                     ("--+" * 5, [999], 1), ("------++++------", [999], 0), (f"{long}+++{long}", [20], 1)]:
-        alerts = [(at, "[fleet] ERROR: shop-web.service has failed on node1") for at in alerts_at]
-        assert len(laws.silent_outages(visits(marks), alerts, [])) == count, (marks, alerts_at)
+        alerts = [laws.Message(at, [DOWN]) for at in alerts_at]
+        alerts += [laws.Message(at + 5 if at < 10 else 145, [UP]) for at in alerts_at]
+        assert len(laws.silent_outages(visits(marks), sorted(alerts))) == count, (marks, alerts_at)
+
+
+def messages(timeline: dict[int, str]) -> list[laws.Message]:
+    return [laws.Message(at, text.split("\n")) for at, text in timeline.items()]
 
 
 @lab_test(tier="long")
 def test_an_alert_must_name_the_site() -> None:
-    """The shop runs on node1."""
-    for alert, is_silent in [
-        ("WARNING: node2 is low on disk space: only 50 MiB are free for /var/lib (try: fleetctl ssh node2 df -h)", True),
-        ("ERROR: node2 is lost: it does not respond", True),
-        ("ERROR: node10 is lost: it does not respond", True),
-        ("WARNING: the clock of node2 is wrong: it is 5s behind node1", True),
-        ("WARNING: requests to blog-web@.service fail: https://blog.test: 57 of 60 have failed at the proxy on node1", True),
-        ("ERROR: wiki.service has failed on node1: exit status 1", True),
-        ("ERROR: old-shop-web.service has failed on node2: exit status 1", True),
-        ("WARNING: wiki.service lacks a credential: postgres.url.shop has no value", True),
-        ("ERROR: node1 is lost: it does not respond", False),
-        ("ERROR: systemd is unreachable on node1 (try: fleetctl ssh node1 journalctl -e -u fleetd.service)", False),
-        ("ERROR: shop-web.service has no machine", False),
-        ("ERROR: node2 is lost: it has shop-web@1.service", False),
-        ("ERROR: https://shop.test is down", False),
-        ("ERROR: shop/ is degraded", False),
+    for timeline, is_silent in [
+        ({60: "ERROR: node1 is lost: it does not respond; it affects shop-web.service"}, True),
+        ({60: "ERROR: shop-web.service has no machine"}, True),
+        ({60: "WARNING: requests to shop-web.service fail: https://shop.test: 57 of 60 have failed at the proxy on node1"}, True),
+        ({60: "ERROR: https://blog.test is down: blog-web@.service responds with 500"}, True),
+        ({60: DOWN}, False),
+        ({-60: DOWN}, False),
+        ({-60: DOWN, -30: UP}, True),
+        ({-60: DOWN, -30: "Alerts now run on node2. Open problems: 0."}, True),
     ]:
-        assert bool(laws.silent_outages(visits("-" * 13), [(60, f"[fleet] {alert}")], ["node1"])) == is_silent, alert
+        assert bool(laws.silent_outages(visits("-" * 13), messages(timeline))) == is_silent, timeline
+
+
+@lab_test(tier="long")
+def test_nothing_is_resolved_during_an_outage() -> None:
+    """The shop fails from 10 s to 100 s. The first row is what version 3.2.0 sends."""
+    for timeline, count in [
+        ({30: "ERROR: shop-web.service has no machine: it waits (try: x)", 32: "RESOLVED: shop-web.service has no machine"}, 1),
+        ({30: DOWN, 90: UP}, 1),
+        ({30: "WARNING: requests to shop-web.service fail: all", 90: "RESOLVED: requests to shop-web.service fail"}, 1),
+        ({30: DOWN, 110: UP}, 0),
+        ({5: DOWN, 20: UP}, 0),  # It is about an earlier outage.
+        ({30: f"{DOWN}\ncause: node1 is lost: it does not respond", 90: "RESOLVED: node1 is lost"}, 0),
+    ]:
+        assert len(laws.false_resolutions(visits("+" + "-" * 10 + "++++"), messages(timeline))) == count, timeline
+
+
+@lab_test(tier="long")
+def test_the_messages_of_a_lost_host_are_counted() -> None:
+    """The power is cut at 100 s."""
+    lost, back, old = f"{DOWN}\ncause: node1 is lost: why", "RESOLVED: node1 is lost", "WARNING: db has failed over at 1: 5s"
+    for timeline, counted, is_still_lost in [
+        ({130: lost, 160: UP, 200: back, 210: "ERROR: later: why"}, [130, 160, 200], False),
+        ({130: lost, 140: "WARNING: db has failed over at 2: 5s"}, [130, 140], True),
+        ({50: old, 60: "ERROR: node1 is lost: why", 105: back, 130: lost, 131: old, 200: back}, [130, 200], False),
+        ({130: lost, 150: "Alerts now run on node2. Open problems: 0."}, [130, 150], False),
+    ]:
+        assert [message.at for message in laws.messages_of_loss(messages(timeline), "node1", 100)] == counted, timeline
+        assert laws.is_still_lost(messages(timeline), "node1") == is_still_lost, timeline
 
 
 @lab_test(tier="long")

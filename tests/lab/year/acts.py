@@ -659,6 +659,9 @@ def power_cut_with_damaged_copies(judge: Judge) -> None:
 @act(["unchanged", "changed"], seeds="23")
 def power_cut_with_unfit_mirror(judge: Judge, data: str) -> None:
     """The unit cannot start on its mirror. If its attempts have changed the data there, the return needs a person."""
+    def has_failed() -> bool:
+        return any(f"{judge.site.data_unit('blog')} has failed" in problem["summary"] for problem in judge.site.problems())
+
     note_start = database_drop_in(judge, "[Service]\nExecStartPre=/bin/sh -c 'date >>%S/posts/starts'\n")
     with blog_with(judge, note_start) if data == "changed" else nullcontext():
         judge.require_protection("blog")
@@ -668,7 +671,8 @@ def power_cut_with_unfit_mirror(judge: Judge, data: str) -> None:
             with judge.interrupting(*judge.interrupted_by("power-cut", home)), judge.without("blog"):
                 judge.cut_power(home)
                 require_home(judge, 4, mirror, "the power cut")
-                judge.require_alert(f"{judge.site.data_unit('blog')} has failed", time.monotonic())
+                judge.require(3, holds_within(RECOVER_S, has_failed), "the failure on the mirror is no problem")
+                judge.require_outage("blog")
                 judge.require_serving(4, f"the loss of {home.name}", RECOVER_S)
             boot(judge)
             if data == "changed":
@@ -752,7 +756,7 @@ def replace_dead_host(judge: Judge) -> None:
     with blog_with(judge, by_hand), judge.interrupting("blog"):
         home = judge.site.host("blog")
         with judge.losing(home, by_hand="blog"):
-            judge.require_alert(judge.site.data_unit("blog"), time.monotonic())
+            judge.require_outage("blog")
         with judge.without("blog"):
             replace(judge, home)
         if not judge.type_remedies("blog"):

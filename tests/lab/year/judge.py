@@ -52,15 +52,12 @@ class Judge:
     down: set[str] = field(default_factory=set)  # Sites that no command has to keep serving at present.
     taken_back: dict[str, tuple[float, float]] = field(default_factory=dict)  # By store.
     fault_at: float | None = None
+    lost_host: str = ""  # That of the fault.
     forecast_s: dict[str, float] = field(default_factory=dict)  # By site: the loss that was forecast for that fault.
     intact: set[str] = field(default_factory=set)  # Sites that must lose nothing by that fault.
 
     def __post_init__(self) -> None:
         self.last_event = max((event["number"] for event in self.site.events("unit.failed-over")), default=0)
-        places = self.site.places()
-        self.hosts = {site: [host.name for host in self.site.servers
-                             if laws.serving_units(site, [unit for unit, machine in places if machine == host.machine_id])]
-                      for site in self.site.names}
 
     def require(self, law: int, holds: object, complaint: str) -> bool:
         if not holds:
@@ -144,12 +141,35 @@ class Judge:
         """A problem with these words must be listed, and reach all receivers."""
         def is_told() -> bool:
             summaries.update(problem["summary"] for problem in self.site.problems() if words in problem["summary"])
-            return all(any(summary in text for _, text in self.site.alerts(receiver, since) for summary in summaries)
+            return all(any(summary in text for text in self.site.alerts(receiver, since) for summary in summaries)
                        for receiver in RECEIVERS)
 
         summaries: set[str] = set()
-        self.require(3, holds_within(since + laws.ALERT_S - time.monotonic(), is_told, 3),
-                     f"after two minutes, a receiver has no alert about {words}; its problems are {sorted(summaries)}")
+        self.require(3, holds_within(since + laws.ALERT_S + laws.HELD_BACK_S - time.monotonic(), is_told, 3),
+                     f"after three minutes, a receiver has no alert about {words}; its problems are {sorted(summaries)}")
+
+    def require_outage(self, site: str) -> None:
+        """The site is down since the power cut, and stays so until the team acts."""
+        assert self.fault_at
+        self.require_alert(f"https://{site}.test is down", self.fault_at)
+
+    def check_loss_messages(self, fault_at: float) -> None:
+        def messages() -> list[laws.Message]:
+            return self.site.messages(RECEIVERS[0])
+
+        self.require(3, holds_within(RECOVER_S, lambda: not laws.is_still_lost(messages(), self.lost_host)),
+                     f"no alert resolves the loss of {self.lost_host}")
+        sent = laws.messages_of_loss(messages(), self.lost_host, fault_at)
+        for message in sent:
+            text = "\n            ".join(line[:150] for line in message.lines)
+            print(f"        after {message.at - fault_at:.0f} s: {text}", flush=True)
+        self.require(3, len(sent) <= laws.LOSS_MESSAGES_MAX, f"the loss of {self.lost_host} has sent {len(sent)} messages")
+
+    def check_alerts(self, site: str) -> None:
+        visits, messages = self.site.visits(site, self.began), self.site.messages(RECEIVERS[0])
+        silent, false = laws.silent_outages(visits, messages), laws.false_resolutions(visits, messages)
+        self.require(3, not silent, f"{site} has failed for two minutes without an error that names its URL, from {silent[:1]}")
+        self.require(3, not false, f"while {site} was down, the alerts said {false}")
 
     def require_protection(self, site: str) -> None:
         if not holds_within(RECOVER_S, lambda: self.site.mirror(site)["failover"] == "automatic"):
@@ -193,7 +213,7 @@ class Judge:
     def cut_power(self, host: Host) -> None:
         self.site.step_away_from(host)
         host.power_cut()
-        self.fault_at = time.monotonic()
+        self.fault_at, self.lost_host = time.monotonic(), host.name
 
     @contextmanager
     def losing(self, host: Host, by_hand: str = "", released: tuple[str, ...] = ()) -> Iterator[None]:
@@ -277,14 +297,15 @@ class Judge:
     def check_failover(self, site: str, lost: list[laws.Visit], fault_at: float, complaint: str) -> None:
         def is_told(receiver: str) -> bool:
             return any(unit in text and "failed over" in text and laws.reported_loss_s(text) == reported_s
-                       for _, text in self.site.alerts(receiver, fault_at))
+                       for text in self.site.alerts(receiver, fault_at))
 
         unit = self.site.data_unit(site)
         reported_s = laws.reported_loss_s(" ".join(event["reason"] for event in self.site.events("unit.failed-over")
                                                    if event["number"] > self.last_event and event["unit"] == unit))
         print(f"        {complaint}; fleet reports at most {reported_s} s", flush=True)
         if self.require(1, not laws.exceeds(lost, reported_s, fault_at), f"{complaint}, but the report says {reported_s}"):
-            self.require(1, holds_within(SERVE_S, lambda: all(map(is_told, RECEIVERS))), f"no alert tells that {complaint}")
+            self.require(1, holds_within(laws.HELD_BACK_S, lambda: all(map(is_told, RECEIVERS))),
+                         f"no alert tells that {complaint}")
         if site in self.forecast_s:
             self.require(4, not laws.exceeds(lost, self.forecast_s[site], fault_at), f"{complaint}, more than was forecast")
 
@@ -297,8 +318,8 @@ class Judge:
                 self.run(command, may_fail=True)  # It cannot clean a removed machine.
         self.require_serving(3, "the end of all problems")
         self.check_requests()
-        alerts = self.site.alerts(RECEIVERS[0], self.began)
+        if self.fault_at is not None:
+            self.check_loss_messages(self.fault_at)
         for site in self.site.names:
             self.check_writes(site)
-            silent = laws.silent_outages(self.site.visits(site, self.began), alerts, self.hosts[site])
-            self.require(3, not silent, f"{site} has failed for two minutes without an alert, from {silent[:1]}")
+            self.check_alerts(site)

@@ -13,7 +13,9 @@ from year.visitor import SITES
 STREAK = 4  # A site serves if this number of visits in a row have succeeded.
 ALERT_S = 120
 POSTGRES_SITES = ("shop", "blog")
-UNIT_SUFFIX = r"\.(?:service|timer)\b"
+HELD_BACK_S = 60  # The add-on alerts holds a change back for at most this time, unless a host is lost.
+LOSS_MESSAGES_MAX = 5
+STARTED = "Alerts now run"
 
 Absence = Literal["drain", "shutdown", "power-cut"]
 
@@ -29,6 +31,13 @@ class Visit(NamedTuple):
     @property
     def is_acknowledged(self) -> bool:
         return self.status == 200
+
+
+class Message(NamedTuple):
+    """What a receiver has got at once. The lines lack the cluster's name and their indentation."""
+
+    at: float
+    lines: list[str]
 
 
 class Interruption(NamedTuple):
@@ -108,20 +117,64 @@ def interrupted_sites(absence: Absence, units_there: Collection[str], units_else
     return set(filter(is_interrupted, SITES))
 
 
-def is_about(alert: str, site: str, hosts: Collection[str]) -> bool:
-    """Law 3: whether the alert names the site, its unit or its host. The host of another unit's failure does not count."""
-    if re.search(rf"(?<![\w.-]){site}(?:\.test\b|/|-[\w@-]+{UNIT_SUFFIX})", alert):
-        return True
-    summary = alert.split(": ")[1].partition(" (try")[0]
-    return not re.search(UNIT_SUFFIX, summary) and any(host in summary.split() for host in hosts)
+def summary_of(line: str) -> str:
+    """What an alert's line and its RESOLVED have in common."""
+    return re.split(r": | \(it was", line.partition(": ")[2])[0]
 
 
-def silent_outages(visits: Sequence[Visit], alerts: Sequence[tuple[float, str]], hosts: Collection[str]) -> list[Visit]:
-    """Law 3: the first visit of each outage that has lasted ALERT_S without an alert about the site, which runs on 'hosts'."""
+def silent_outages(visits: Sequence[Visit], messages: Sequence[Message]) -> list[Visit]:
+    """Law 3: the first visit of each outage that has lasted ALERT_S without an ERROR that names the site's URL.
+
+    An earlier ERROR counts if it was not resolved, and the add-on has not started again.
+    """
     def is_told(first: Visit) -> bool:
-        return any(0 <= at - first.began <= ALERT_S and is_about(text, first.site, hosts) for at, text in alerts)
+        is_open = False
+        for at, line in ((message.at, line) for message in messages for line in message.lines):
+            if at <= first.began + ALERT_S and summary_of(line) == f"https://{first.site}.test is down":
+                is_open = line.startswith("ERROR")
+            elif at < first.began and line.startswith(STARTED):
+                is_open = False
+        return is_open
 
     return [failed[0] for failed in outages(visits) if failed[-1].began - failed[0].began >= ALERT_S and not is_told(failed[0])]
+
+
+def false_resolutions(visits: Sequence[Visit], messages: Sequence[Message]) -> list[str]:
+    """Law 3: the lines that resolve an alert about a site during the outage in which that alert was sent."""
+    found = []
+    for failed in outages(visits):
+        site, told = failed[0].site, set()
+        about = rf"https://{site}\.test is down|requests to {site}-web|{site}-(web|db)\S* has (no machine|failed)"
+        for line in (line for message in messages if failed[0].began < message.at < failed[-1].began for line in message.lines):
+            if not line.startswith("RESOLVED"):
+                told.add(summary_of(line))
+            elif summary_of(line) in told and re.match(about, summary_of(line)):
+                found.append(line)
+    return found
+
+
+def messages_of_loss(messages: Sequence[Message], host: str, lost_at: float) -> list[Message]:
+    """Law 3: the messages from a power cut until the host is resolved.
+
+    One does not count if it only resolves what was told before, or repeats old failovers, as each start of the add-on does.
+    """
+    earlier = {line for message in messages if message.at < lost_at for line in message.lines if "has failed over" in line}
+    told: set[str] = set()
+    found = []
+    for message in (message for message in messages if message.at >= lost_at):
+        told |= {summary_of(line) for line in message.lines if not line.startswith("RESOLVED")}
+        if any(summary_of(line) in told and line not in earlier for line in message.lines):
+            found.append(message)
+        if f"{host} is lost" in told and f"RESOLVED: {host} is lost" in message.lines:
+            break
+    return found
+
+
+def is_still_lost(messages: Sequence[Message], host: str) -> bool:
+    """Whether the add-on has told of the host's loss since its last start, and has not resolved it."""
+    lines = [line for message in messages for line in message.lines
+             if summary_of(line) == f"{host} is lost" or line.startswith(STARTED)]
+    return bool(lines) and not lines[-1].startswith(("RESOLVED", STARTED))
 
 
 def departures(plan: Mapping[str, Any], before: set[tuple[str, str]], after: set[tuple[str, str]]) -> list[str]:

@@ -24,7 +24,7 @@ from test_remote import FOLDER, serve_ssh, start_sshd
 from test_shutdown import LOGIND
 from test_survive import start_program
 from test_survive_site import PROGRAMS
-from year.laws import Visit
+from year.laws import Message, Visit
 from year.visitor import LEDGER, SITES, TRUSTED, VISITED
 
 HERE = Path(__file__).parent
@@ -159,11 +159,18 @@ class Site:
         return json.loads(self.outside.run(["curl", "-sfm20", "--cacert", TRUSTED, *options, f"https://{site}.test{path}"],
                                            check=False).stdout or "null")
 
-    def alerts(self, receiver: str, since: float) -> list[tuple[float, str]]:
-        """The time and the text of each alert that a receiver ("/hook" or "mail") has got."""
-        return [(message["at"], line) for message in self.receiver.requests(receiver) if message["at"] >= since
-                for line in (message["body"] if receiver == "mail" else json.loads(message["body"])["text"]).splitlines()
-                if line.startswith(("[fleet] ERROR", "[fleet] WARNING"))]
+    def messages(self, receiver: str) -> list[Message]:
+        """All that a receiver ("/hook" or "mail") has got."""
+        def lines_of(body: str) -> list[str]:
+            text = body if receiver == "mail" else json.loads(body)["text"]
+            return [line.removeprefix("[fleet]").strip() for line in text.splitlines() if line.startswith("[fleet]")]
+
+        return [Message(request["at"], lines_of(request["body"])) for request in self.receiver.requests(receiver)]
+
+    def alerts(self, receiver: str, since: float) -> list[str]:
+        """The lines that tell of a problem or of lost writes."""
+        return [line for message in self.messages(receiver) if message.at >= since for line in message.lines
+                if not line.startswith("RESOLVED")]
 
     # The first day.
 
