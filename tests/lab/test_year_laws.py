@@ -57,7 +57,8 @@ def test_an_alert_must_name_the_site() -> None:
     for timeline, is_silent in [
         ({60: "ERROR: node1 is lost: it does not respond; it affects shop-web.service"}, True),
         ({60: "ERROR: shop-web.service has no machine"}, True),
-        ({60: "WARNING: requests to shop-web.service fail: https://shop.test: 57 of 60 have failed at the proxy on node1"}, True),
+        ({60: "WARNING: requests to shop-web.service fail: https://shop.test: 57 of 60 have failed"}, False),
+        ({60: "WARNING: a published page of shop-web.service is gone: https://shop.test gave a page before"}, True),
         ({60: "ERROR: https://blog.test is down: blog-web@.service responds with 500"}, True),
         ({60: DOWN}, False),
         ({-60: DOWN}, False),
@@ -89,6 +90,7 @@ def test_the_messages_of_a_lost_host_are_counted() -> None:
         ({130: lost, 160: UP, 200: back, 210: "ERROR: later: why"}, [130, 160, 200], False),
         ({130: lost, 140: "WARNING: db has failed over at 2: 5s"}, [130, 140], True),
         ({50: old, 60: "ERROR: node1 is lost: why", 105: back, 130: lost, 131: old, 200: back}, [130, 200], False),
+        ({130: DOWN, 190: UP}, [], False),
         ({130: lost, 150: "Alerts now run on node2. Open problems: 0."}, [130, 150], False),
     ]:
         assert [message.at for message in laws.messages_of_loss(messages(timeline), "node1", 100)] == counted, timeline

@@ -168,7 +168,7 @@ class Judge:
     def check_alerts(self, site: str) -> None:
         visits, messages = self.site.visits(site, self.began), self.site.messages(RECEIVERS[0])
         silent, false = laws.silent_outages(visits, messages), laws.false_resolutions(visits, messages)
-        self.require(3, not silent, f"{site} has failed for two minutes without an error that names its URL, from {silent[:1]}")
+        self.require(3, not silent, f"{site} has failed for two minutes without an alert that names its URL, from {silent[:1]}")
         self.require(3, not false, f"while {site} was down, the alerts said {false}")
 
     def require_protection(self, site: str) -> None:

@@ -123,18 +123,21 @@ def summary_of(line: str) -> str:
 
 
 def silent_outages(visits: Sequence[Visit], messages: Sequence[Message]) -> list[Visit]:
-    """Law 3: the first visit of each outage that has lasted ALERT_S without an ERROR that names the site's URL.
+    """Law 3: the first visit of each outage that has lasted ALERT_S without an alert that the site's URL is down or fails.
 
-    An earlier ERROR counts if it was not resolved, and the add-on has not started again.
+    An earlier alert counts if it was not resolved, and the add-on has not started again.
     """
     def is_told(first: Visit) -> bool:
-        is_open = False
-        for at, line in ((message.at, line) for message in messages for line in message.lines):
-            if at <= first.began + ALERT_S and summary_of(line) == f"https://{first.site}.test is down":
-                is_open = line.startswith("ERROR")
-            elif at < first.began and line.startswith(STARTED):
-                is_open = False
-        return is_open
+        url, alerts = f"https://{first.site}.test", set()
+        for at, line in ((message.at, line) for message in messages if message.at <= first.began + ALERT_S
+                         for line in message.lines):
+            if line.startswith(f"ERROR: {url} is down") or (line.startswith("WARNING: requests") and f" fail: {url}:" in line):
+                alerts.add(summary_of(line))
+            elif line.startswith("RESOLVED"):
+                alerts.discard(summary_of(line))
+            elif line.startswith(STARTED) and at < first.began:
+                alerts.clear()
+        return bool(alerts)
 
     return [failed[0] for failed in outages(visits) if failed[-1].began - failed[0].began >= ALERT_S and not is_told(failed[0])]
 
@@ -154,7 +157,7 @@ def false_resolutions(visits: Sequence[Visit], messages: Sequence[Message]) -> l
 
 
 def messages_of_loss(messages: Sequence[Message], host: str, lost_at: float) -> list[Message]:
-    """Law 3: the messages from a power cut until the host is resolved.
+    """Law 3: the messages from a power cut until the host is resolved; none if it has returned before it was lost.
 
     One does not count if it only resolves what was told before, or repeats old failovers, as each start of the add-on does.
     """
@@ -167,7 +170,7 @@ def messages_of_loss(messages: Sequence[Message], host: str, lost_at: float) -> 
             found.append(message)
         if f"{host} is lost" in told and f"RESOLVED: {host} is lost" in message.lines:
             break
-    return found
+    return found if f"{host} is lost" in told else []
 
 
 def is_still_lost(messages: Sequence[Message], host: str) -> bool:
