@@ -272,7 +272,8 @@ const struct verb verbs[] = {
      0, ANY, NULL, APPLY "lose lose-any drain output no-legend full", .run = verb_plan,
      .examples = {"plan --lose=node2", "plan --lose-any=zone"}},
     {"port-forward", VERBS_SERVICES, "SERVICE [LOCAL:]PORT", "Forward a local port to a service",
-     "Listens on loopback until it is interrupted. PORT is a TCP port of Announce=. LOCAL is PORT by "
+     "Listens on loopback until it is interrupted. PORT is a TCP port of Announce=, or any with "
+     "AllPorts=yes. LOCAL is PORT by "
      "default; 0 "
      "chooses a free port. Each connection goes to an instance that is active at that time.",
      2, 2, "A service and a port are needed", "machine", .run = verb_port_forward,

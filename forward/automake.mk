@@ -4,6 +4,7 @@ forward_libforward_a_SOURCES = \
 	forward/bridges.c forward/bridges.h \
 	forward/flows.c forward/flows.h \
 	forward/forwarder.c forward/forwarder.h \
+	forward/gates.c forward/gates.h \
 	forward/hairpin.c forward/hairpin.h \
 	forward/host/task.c forward/host/task.h \
 	forward/host/udp_ports.c forward/host/udp_ports.h \

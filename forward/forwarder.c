@@ -137,7 +137,7 @@ static void service_forget(struct forwarder *self, struct service *service)
 static bool has_instance(Fleet__ServiceInstance *const *instances, size_t count, const struct flow *flow)
 {
     for (size_t i = 0; i < count; i++) {
-        bool has = false;
+        bool has = !flow->udp && instances[i]->gate == flow->port;
 
         for (size_t j = 0; j < instances[i]->n_ports && !has; j++)
             has = instances[i]->ports[j]->port == flow->port && instances[i]->ports[j]->udp == flow->udp;

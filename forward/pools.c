@@ -177,3 +177,18 @@ void pools_done(struct pools *pools)
     free(pools->items);
     *pools = (struct pools){0};
 }
+
+struct pool pool_of_gates(const Fleet__ServiceRecord *record)
+{
+    struct pool pool = {.is_private = true};
+
+    for (size_t i = 0; i < record->n_instances; i++) {
+        const Fleet__ServiceInstance *instance = record->instances[i];
+
+        if (instance->gate == 0)
+            continue;
+        GROW(pool.targets, pool.target_capacity, pool.target_count + 1);
+        pool.targets[pool.target_count++] = (struct pool_target){instance, instance->gate};
+    }
+    return pool;
+}

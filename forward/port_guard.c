@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "forward/gates.h"
 #include "forward/host_entries.h"
 #include "forward/kernel.h"
 #include "forward/nft.h"
@@ -36,6 +37,7 @@ struct port_guard {
     bool is_owned;          /* The table has the flags that keep other programs from deleting it. */
     bool is_changing;       /* The present command changes only some entries. */
     bool is_busy, is_outdated;
+    struct gates *gates; /* NULL: no list has had one. */
 
     /* For restricted containers. */
     uv_timer_t review;
@@ -68,7 +70,6 @@ static char *read_list(struct strlist *entries)
     fclose(file);
     if (port_rules_restrict(entries))
         host_entries_add(entries);
-    strlist_sort(entries);
     return version;
 }
 
@@ -184,6 +185,8 @@ static void on_done(bool works, const char *answer, void *data)
                      ": \"nft flush ruleset\" removes it until this service has restored it");
         uv_timer_stop(&self->retry);
         write_status(self, "");
+        if (self->gates != NULL && !self->is_changing)
+            gates_search(self->gates);
     } else {
         const char *reason = strstr(answer, "Error: ");
         _cleanup_(freep) char *error = xasprintf("nft: %.*s", (int)strcspn(reason, "\n"), reason);
@@ -192,6 +195,23 @@ static void on_done(bool works, const char *answer, void *data)
     }
     if (self->is_outdated)
         update(self);
+}
+
+static void on_gate_found(void *data)
+{
+    update(data);
+}
+
+/* Tells the search which gates there are, and adds what it has found. */
+static int add_gate_entries(struct port_guard *self, struct strlist *entries, struct err *err)
+{
+    const int r = self->gates == NULL && port_rules_have_gates(entries)
+                      ? gates_new(self->loop, on_gate_found, self, &self->gates, err)
+                      : 0;
+
+    if (self->gates != NULL)
+        gates_complete(self->gates, entries);
+    return r;
 }
 
 /* Without a list, the rules stay as they are. */
@@ -207,6 +227,11 @@ static void update(struct port_guard *self)
         return;
     free(self->version);
     self->version = version;
+    if (add_gate_entries(self, &entries, &err) < 0) {
+        fail(self, err.text);
+        return;
+    }
+    strlist_sort(&entries);
     old = self->entries;
     self->entries = entries;
     entries = old;
@@ -215,6 +240,8 @@ static void update(struct port_guard *self)
         self->is_installed = false;
         watch_restricted(self);
     }
+    if (port_rules_have_gates(&old) != port_rules_have_gates(&self->entries))
+        self->is_installed = false;
     if (self->nft == NULL && nft_new(self->loop, &self->nft, &err) < 0) {
         if (self->entries.count > 0)
             fail(self, err.text);

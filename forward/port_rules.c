@@ -75,6 +75,22 @@ static char *own_port_element(const char *value)
     return with_bridge(value, port_element);
 }
 
+static char *number_element(const char *value)
+{
+    unsigned port;
+
+    return parse_unsigned(value, 1, UINT16_MAX, &port) >= 0 ? xasprintf("%u", port) : NULL;
+}
+
+static char *through_element(const char *value)
+{
+    const char *slash = strchrnul(value, '/');
+    _cleanup_(freep) char *number = xstrndup(value, (size_t)(slash - value)), *gate = number_element(number),
+                          *address = *slash != '\0' ? ipv4_element(slash + 1) : NULL;
+
+    return gate != NULL && address != NULL ? xasprintf("%s : %s", gate, address) : NULL;
+}
+
 static const struct set {
     const char *name, *type, *prefix;
     char *(*element)(const char *value);
@@ -93,6 +109,9 @@ static const struct set {
     {"resolvers", "ipv4_addr", PORT_RULES_RESOLVER, ipv4_element},
     {"proxies", "ipv4_addr", PORTS_PROXY, ipv4_element},
     {"uplinks", "ifname", PORT_RULES_UPLINK, rules_interface},
+    {"gates", "inet_service", PORTS_GATE, number_element},
+    {"through", "inet_service : ipv4_addr", PORT_RULES_THROUGH, through_element},
+    {"behind", "ipv4_addr", PORT_RULES_BEHIND, ipv4_element},
 };
 
 /* Adds or deletes the entries that 'except' lacks. */
@@ -157,6 +176,9 @@ static const char *const chains[] = {
     "*\" meta l4proto . th dport @container_ports goto private",
     "add rule " TABLE " forward oifname @bridges meta l4proto . th dport @container_ports goto private",
 };
+
+#define TEXT_OF_NUMBER(number) #number
+#define TEXT_OF_GROUP(group)   TEXT_OF_NUMBER(group)
 
 #define CHAIN "add chain " TABLE " "
 #define RULE  "add rule " TABLE " "
@@ -224,12 +246,52 @@ static const char *const restricting_chains[] = {
     RULE "arriving " FROM_RESTRICTED " tcp dport " WEB_PORTS " goto mark_local",
 };
 
-bool port_rules_restrict(const struct strlist *entries)
+#define TO_GATE "meta nfproto ipv4 tcp dport @gates " RULES_IS_SYN " fib daddr type local goto gate"
+
+/* nft copies no named field into one of another type, so the swap goes byte by byte. That leaves the checksum
+ * as it is, which is right for a swap. The urgent pointer of a SYN is 0, and holds the port meanwhile. */
+#define SWAP_BYTES(port, window, urgent)                                                       \
+    "@th," #urgent ",8 set @th," #port ",8 @th," #port ",8 set @th," #window ",8 @th," #window \
+    ",8 set @th," #urgent ",8 @th," #urgent ",8 set 0 "
+#define SWAP_PORT_AND_WINDOW SWAP_BYTES(16, 112, 144) SWAP_BYTES(24, 120, 152)
+
+/* See gates.h. Each gate is a private port, too, so the chain "translated" keeps outside hosts away. */
+static const char *const gate_chains[] = {
+    CHAIN "gate",
+    RULE "gate ip daddr set tcp dport map @through " SWAP_PORT_AND_WINDOW "dnat ip to ip daddr : tcp dport",
+    RULE "gate drop", /* The address is not known yet. The client repeats its SYN. */
+
+    /* After fleet-forward has rewritten a packet for this host. */
+    CHAIN "gate_prerouting { type nat hook prerouting priority -150; }",
+    RULE "gate_prerouting " TO_GATE,
+    CHAIN "gate_output { type nat hook output priority -150; }",
+    RULE "gate_output " TO_GATE,
+
+    /* A neighbour can route to the container's own address. */
+    RULE "forward ip daddr @behind goto private",
+
+    /* After Podman's translation. The port comes from the kernel, so no sender can speak for another gate. */
+    CHAIN "gate_search { type filter hook output priority -10; }",
+    RULE "gate_search meta l4proto udp ct original ip daddr 127.0.0.1 ct original proto-dst @gates "
+         "udp dport set ct original proto-dst log group " TEXT_OF_GROUP(PORT_RULES_GATE_GROUP) " drop",
+};
+
+static bool has_entry(const struct strlist *entries, const char *prefix)
 {
     for (size_t i = 0; i < entries->count; i++)
-        if (str_has_prefix(entries->items[i], PORTS_RESTRICTED))
+        if (str_has_prefix(entries->items[i], prefix))
             return true;
     return false;
+}
+
+bool port_rules_restrict(const struct strlist *entries)
+{
+    return has_entry(entries, PORTS_RESTRICTED);
+}
+
+bool port_rules_have_gates(const struct strlist *entries)
+{
+    return has_entry(entries, PORTS_GATE);
 }
 
 /* Each bridge has its own limit for reports, so one container cannot hide the refusals of another. */
@@ -256,11 +318,14 @@ char *port_rules_install(const struct strlist *entries, bool is_owned)
         return strbuf_take(&text);
     strbuf_addf(&text, "add table " TABLE "%s; ", is_owned ? " { flags owner, persist; }" : "");
     for (size_t i = 0; i < ARRAY_SIZE(sets); i++)
-        strbuf_addf(&text, "add set " TABLE " %s { type %s; }; ", sets[i].name, sets[i].type);
+        strbuf_addf(&text, "add %s " TABLE " %s { type %s; }; ",
+                    strchr(sets[i].type, ':') != NULL ? "map" : "set", sets[i].name, sets[i].type);
     for (size_t i = 0; i < ARRAY_SIZE(chains); i++)
         strbuf_addf(&text, "%s; ", chains[i]);
     if (port_rules_restrict(entries))
         add_restrictions(&text);
+    for (size_t i = 0; i < ARRAY_SIZE(gate_chains) && port_rules_have_gates(entries); i++)
+        strbuf_addf(&text, "%s; ", gate_chains[i]);
     change_elements(&text, "add", entries, &(struct strlist){0});
     return strbuf_take(&text);
 }

@@ -16,6 +16,10 @@
 #define REFUSED_FOR   "5s"
 #define RESETTING_FOR "30s"
 
+/* Tells a gate the port that the client wants (gates.h). nft copies no named field into one of another type,
+ * so the destination port is read by its offset from an IPv4 header without options. */
+#define CARRY_PORT "tcp window set @nh,176,16"
+
 /* nft's words for the network's family. */
 static const char *family_of(const struct network *network)
 {
@@ -83,6 +87,17 @@ static void add_translation(struct strbuf *to, const char *family, const char *r
                 family, last, range);
 }
 
+/* The nat chains see only a connection's first packet, but a repeated SYN must carry the port, too. */
+static void add_repeats(struct strbuf *to, const char *range, const char *hook)
+{
+    _cleanup_(freep) char *chain = xasprintf("%s_repeats", hook),
+                          *how = xasprintf("filter hook %s priority -191", hook);
+
+    add_chain(to, "ip", chain, how);
+    strbuf_addf(to, "add rule ip fleet %s ip daddr %s " RULES_IS_SYN " ct status dnat " CARRY_PORT "; ",
+                chain, range);
+}
+
 char *rules_begin(const struct network *network)
 {
     const char *family = family_of(network), *type = type_of(network);
@@ -107,6 +122,10 @@ char *rules_begin(const struct network *network)
     add_rule(&text, family, "untracked", "tcp flags & syn == 0 reject with tcp reset");
     add_translation(&text, family, range, "output");
     add_translation(&text, family, range, "prerouting");
+    if (network->family == AF_INET) {
+        add_repeats(&text, range, "output");
+        add_repeats(&text, range, "prerouting");
+    }
     add_chain(&text, family, "postrouting", "nat hook postrouting priority 100");
     add_rule(&text, family, "postrouting", back);
     add_chain(&text, family, "unknown_service", "");
@@ -233,11 +252,10 @@ static bool stays_local(const struct network *network, const struct pool *pool, 
     return false;
 }
 
-/* Sends new connections to the pool's ports to one of its targets. */
-static void add_pool(struct strbuf *to, const struct network *network, const char *chain,
+/* Sends the new connections that match 'head' to one of the pool's targets. */
+static void add_pool(struct strbuf *to, const struct network *network, const char *head,
                      const struct pool *pool, const char *machine_id)
 {
-    _cleanup_(freep) char *head = head_of(network, chain, pool);
     _cleanup_(choice_done) struct choice all = {0}, local = {0}, remote = {0};
     const bool is_local_only = stays_local(network, pool, machine_id);
     const char *own_address = NULL;
@@ -273,6 +291,20 @@ static void add_pool(struct strbuf *to, const struct network *network, const cha
         add_dnat(to, head, "", &remote);
 }
 
+/* Comes after the pools of the announced ports. Containers have only IPv4. */
+static void add_gates(struct strbuf *to, const struct network *network, const char *chain,
+                      const Fleet__ServiceRecord *record, const char *machine_id)
+{
+    const struct pool pool = pool_of_gates(record);
+    _cleanup_(freep) char *head = xasprintf("add rule ip fleet %s " RULES_IS_SYN, chain);
+
+    if (pool.target_count > 0 && network->family == AF_INET) {
+        strbuf_addf(to, "%s " CARRY_PORT "; ", head);
+        add_pool(to, network, head, &pool, machine_id);
+    }
+    free(pool.targets);
+}
+
 char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record, const char *machine_id)
 {
     const char *family = family_of(network);
@@ -284,8 +316,12 @@ char *rules_serve(const struct network *network, const Fleet__ServiceRecord *rec
         return NULL;
     add_chain(&text, family, chain, "");
     pools_init(&pools, record);
-    for (size_t i = 0; i < pools.count; i++)
-        add_pool(&text, network, chain, &pools.items[i], machine_id);
+    for (size_t i = 0; i < pools.count; i++) {
+        _cleanup_(freep) char *head = head_of(network, chain, &pools.items[i]);
+
+        add_pool(&text, network, head, &pools.items[i], machine_id);
+    }
+    add_gates(&text, network, chain, record, machine_id);
     add_refusal(&text, family, chain);
     strbuf_addf(&text, "add element %s fleet services { %s : goto %s }", family, record->address, chain);
     return strbuf_take(&text);

@@ -20,6 +20,8 @@
 
 #define RULES_LOG_GROUP 7077u /* Of the reports. */
 
+#define RULES_IS_SYN "tcp flags & (syn | ack) == syn" /* The segment begins a connection. */
+
 /* rules_begin() creates and deletes this chain before it deletes anything else (table_watch.h). */
 #define RULES_MARKER_CHAIN "marker"
 

@@ -36,7 +36,7 @@ static void read_option(const struct unit_file *file, const char *option_name, c
 
 void dependencies_read(struct dependencies *dependencies, const struct unit_file *file, const char *name)
 {
-    static const char *const options[] = {"Requires", "Wants", "After", "Needs"};
+    static const char *const options[] = {"Requires", "Wants", "After", "Needs", "WaitsFor"};
     static const char *const restarting[] = {"Requires", "Requisite", "BindsTo", "PartOf"};
 
     read_option(file, "Requires", name, ".service", &dependencies->required);

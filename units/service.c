@@ -236,7 +236,7 @@ static int check_dynamic(const struct service_rules *service, const char *unit,
 {
     if (!str_has_suffix(unit, ".service"))
         return err_set(err, -EINVAL, "DynamicPort=yes is only for services: %s cannot read $PORT", unit);
-    if (!service->announces)
+    if (!service->announces || (service->all_ports && service->port_count == 0 && !service->has_open_ports))
         return notation_refuse(
             notation, err, "`DynamicPort=yes` needs the port that clients use, as in `Announce=http:8080`");
     for (size_t i = 0; i < service->port_count; i++)

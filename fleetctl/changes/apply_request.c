@@ -381,7 +381,7 @@ static void probe_for_older_leader(const struct apply_files *files, struct ctl *
     if (!publishes)
         return;
     for (size_t i = 0; i < files->count; i++)
-        if (has_option(&files->items[i], "Announce"))
+        if (has_option(&files->items[i], "Announce") || has_option(&files->items[i], "AllPorts"))
             url_probe_before_change(ctl, files->items[i].name);
     JSON_FOREACH (unit, pruned)
         url_probe_before_change(ctl, ctl_api_text(unit, "name"));

@@ -70,9 +70,12 @@ static struct agent_ports running_ports(const struct local_unit *unit)
         !(unit->record.restart || unit->work.busy || unit->job.type != AGENT_JOB_NONE))
         return ports;
     if (unit->state.run == unit->retired.fixed_ports_run) {
+        struct agent_ports fixed = {0};
+
         for (size_t i = 0; i < ports.count; i++)
-            ports.items[i].port = ports.items[i].announced;
-        return ports;
+            if (port_key_is_announced(ports.items[i].announced))
+                port_map_add(&fixed, ports.items[i].announced, ports.items[i].announced);
+        return fixed;
     }
     retired = port_map_of_tokens(&unit->retired.tokens, PORTS_STEP);
     return retired.count > 0 ? retired : ports;

@@ -134,7 +134,7 @@ static bool ports_are_valid(Fleet__DynamicPort *const *ports, size_t count)
         if ((ports[i]->port < DYNAMIC_PORT_MIN && ports[i]->port != ports[i]->announced) ||
             ports[i]->port > UINT16_MAX)
             return false;
-    return count <= ANNOUNCED_PORTS_MAX;
+    return count <= PORT_KEYS_MAX;
 }
 
 static void check_ports(struct host *host, struct checked_report *report)

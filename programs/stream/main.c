@@ -49,7 +49,7 @@ static int forward_port(struct channel *channel, const Fleet__StreamRequest *req
     struct flow *input = &channel->flows[FLOW_INPUT], *output = &channel->flows[FLOW_OUTPUT];
     const int first = connect_to(request->ip, request->port);
     /* The service may listen only on loopback, or the host may be behind NAT. */
-    const int fd = first >= 0 ? first : connect_to("127.0.0.1", request->port);
+    const int fd = first >= 0 || request->is_service_address ? first : connect_to("127.0.0.1", request->port);
 
     if (fd < 0)
         return err_set(err, first, "cannot connect to port %u of %s: %s", request->port, request->ip,

@@ -133,10 +133,11 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
     route_add_claims(unit, &claims);
     add_keys(to, INDEX_ROUTES, &claims);
     add_if(to, INDEX_PROXIES, route_table_is_loaded_by(unit));
-    add_if(to, INDEX_SERVICES, service->port_count + service->known.count > 0 || has_other_revision(unit));
+    add_if(to, INDEX_SERVICES,
+           service_is_offered(service) || service->known.count > 0 || has_other_revision(unit));
     add_if(to, INDEX_NEEDING,
            service->needs.count + service->jobs.count > 0 &&
-               (service->port_count > 0 || unit->requirements->job.run_once));
+               (service_is_offered(service) || unit->requirements->job.run_once));
 }
 
 static void find_shared_names(struct indexing *to, const struct registry_unit *unit)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures what RestrictServices=yes adds to a container's start and to a connection, on one lab host. Exits with 1 if a goal is
-missed. It needs root and Quadlet: on Debian 12, run it by "tests/lab/release.py trixie"."""
+"""Measures what RestrictServices=yes or AllPorts=yes adds to a container's start and to a connection, on one lab host. Exits with
+1 if a goal is missed. It needs root and Quadlet: on Debian 12, run it by "tests/lab/release.py trixie"."""
 
 from __future__ import annotations
 
@@ -23,24 +23,28 @@ from test_restrictions import Client, prepare  # type: ignore[import]  # noqa: E
 from testing import NotHere  # type: ignore[import]  # noqa: E402
 
 START_RATIO, CONNECTION_RATIO = 1.15, 1.05
+ALL_PORTS_START_RATIO = 1.05
 VALUES = ("no", "yes")
 
-# One process is client and server, so that the scheduler adds no noise. Its sockets are in the networks of the given processes,
-# which take turns. It prints the median time of a connection with one request and response, for each client.
+# One process is client and server, so that the scheduler adds no noise. Its sockets are in the networks of the given processes.
+# Each client is "PID:PORT", and they take turns. For each, it prints the median time of a connection with one request and
+# response.
 CONNECT = """
 import os, socket, statistics, sys, time
-address, server, *clients = sys.argv[1:]
-networks = {pid: open(f"/proc/{pid}/ns/net") for pid in (server, *clients)}
+address, server, *words = sys.argv[1:]
+clients = [(word.split(":")[0], int(word.split(":")[1])) for word in words]
+networks = {pid: open(f"/proc/{pid}/ns/net") for pid in (server, *dict(clients))}
 os.setns(networks[server])
-listener, times = socket.create_server(("", 7000)), {pid: [] for pid in clients}
-for pid in clients * 5000:
+listeners = {port: socket.create_server(("", port)) for port in {port for _, port in clients}}
+times = {client: [] for client in clients}
+for pid, port in clients * 5000:
     os.setns(networks[pid])
     begin = time.perf_counter()
-    with socket.create_connection((address, 7000), 10) as client, listener.accept()[0] as accepted:
+    with socket.create_connection((address, port), 10) as client, listeners[port].accept()[0] as accepted:
         client.send(b"?")
         accepted.send(accepted.recv(1))
         client.recv(1)
-    times[pid].append(time.perf_counter() - begin)
+    times[pid, port].append(time.perf_counter() - begin)
 print(*map(statistics.median, times.values()))
 """
 
@@ -64,24 +68,30 @@ def compare_starts(cluster: Cluster, meter: Meter, what: str, rounds: int, undo:
     return report(what, *(statistics.median(took_s for took_s, _ in column) for column in columns))
 
 
-def measure(cluster: Cluster, meter: Meter, rounds: int) -> list[str]:
-    """Returns the goals that are missed. A container of each kind runs all the time, as on a host in use."""
+def measure(cluster: Cluster, meter: Meter, rounds: int, all_ports: bool) -> list[str]:
+    """Returns the goals that are missed. A container of each kind runs all the time, as on a host in use.
+
+    With 'all_ports', all containers are restricted, and the connections go to an announced port and through the gate.
+    """
     def destroy(name: str) -> None:
         ctl(cluster, "destroy", name)
         wait_until(lambda: len(list(host.root.glob("etc/containers/networks/fleet-*"))) == 1, 30, "its network to be removed")
 
     [host] = cluster.hosts
     image = prepare(cluster)
-    ctl(cluster, "start", write_server(cluster, "db", image, host, [], "Announce=7000", "RestrictServices=yes"),
+    ctl(cluster, "start", write_server(cluster, "db", image, host, [], "Announce=7000", "RestrictServices=yes",
+                                       f"AllPorts={VALUES[all_ports]}"),
         write_server(cluster, "other", image, host))
     for value in VALUES:
         write_server(cluster, value, image, host, ["StopTimeout=1"], "Needs=db", "Announce=8080", "DynamicPort=yes",
-                     f"RestrictServices={value}")
-    ratios = {what: compare_starts(cluster, meter, what, rounds, undo) / START_RATIO for what, undo in {
+                     *(["RestrictServices=yes", f"AllPorts={value}"] if all_ports else [f"RestrictServices={value}"]))
+    start_ratio = ALL_PORTS_START_RATIO if all_ports else START_RATIO
+    ratios = {what: compare_starts(cluster, meter, what, rounds, undo) / start_ratio for what, undo in {
         "the first start on a host": destroy, "a later start": lambda name: ctl(cluster, "stop", name)}.items()}
     ctl(cluster, "start", *VALUES)
-    pids = [Client(host, name).pid for name in ("db", *VALUES)]
-    times = host.run(["python3", "-c", CONNECT, service_address(host, "db"), *pids], timeout=120).stdout
+    server, first, second = (Client(host, name).pid for name in ("db", *VALUES))
+    clients = [f"{first}:7000", f"{second}:{7001 if all_ports else 7000}"]
+    times = host.run(["python3", "-c", CONNECT, service_address(host, "db"), server, *clients], timeout=120).stdout
     ratios["a connection"] = report("a connection", *map(float, times.split())) / CONNECTION_RATIO
     return [what for what, ratio in ratios.items() if ratio > 1]
 
@@ -90,13 +100,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/bench restrictions", description=__doc__)
     parser.add_argument("--build", type=Path, required=True)
     parser.add_argument("--rounds", type=int, default=15, help="starts of each kind (default: 15)")
+    parser.add_argument("--all-ports", action="store_true", help="measure AllPorts= instead of RestrictServices=")
     options = parser.parse_args()
     exit_on_signals()
     meter = Meter()
     with Lab(1, build=options.build.resolve()) as lab:
         cluster = Cluster(lab)
         cluster.start()
-        missed = measure(cluster, meter, options.rounds)
+        missed = measure(cluster, meter, options.rounds, options.all_ports)
     if missed:
         print(f"MISSED: {', '.join(missed)}")
     return 1 if missed else 0

@@ -137,7 +137,8 @@ void prefix_names_add(struct prefix_names *names, const char *name, const struct
 
     define_units(names, name, file);
     list_words(file, "Announce", &ports);
-    if (ports.count > 0 && service != NULL)
+    if ((ports.count > 0 || xfleet_is_true(unit_file_last(file, XFLEET_SECTION, "AllPorts"))) &&
+        service != NULL)
         name_set_add(&names->services, service);
     for (size_t i = 0; i < ports.count; i++)
         if (strchr(ports.items[i], ':') != NULL)

@@ -187,6 +187,7 @@ static word_rule *find_rule(const struct unit_option *option)
     } rules[] = {
         {"Announce", announced},
         {"Needs", needed},
+        {"WaitsFor", needed},
         {"LoadCredential", loaded},
         {"LoadCredentialEncrypted", loaded},
         {"ImportCredential", imported},

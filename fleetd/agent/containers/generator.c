@@ -81,6 +81,7 @@ static int make_input(const struct preparation *p, const struct container_state 
     _cleanup_(freep) struct unit_file **companions =
         xcalloc(quadlet->companion_count, sizeof(struct unit_file *));
     _cleanup_(strlist_done) struct strlist hosts = {0};
+    unsigned keys[1 + EXPOSED_PORTS_MAX];
     const struct input_request request = {
         .unit = p->name,
         .file = p->file,
@@ -91,6 +92,8 @@ static int make_input(const struct preparation *p, const struct container_state 
         .variables = p->assignment->environment,
         .hosts = &hosts,
         .secrets = &state->secrets,
+        .port_keys = keys,
+        .port_key_count = p->requirements->service.all_ports ? container_list_port_keys(&p->tokens, keys) : 0,
         .keeps_mounts = keeps_mounts,
     };
     int r = 0;

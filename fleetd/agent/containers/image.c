@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetd/agent/containers/commands.h"
 #include "units/files/manifest.h"
+#include "units/text.h"
 
 /* 'text' may begin with "sha256:", and has a blank or its end after the id. */
 static bool read_id(const char *text, char ret[static IMAGE_ID_SIZE])
@@ -55,6 +56,7 @@ bool image_read(const char *output, struct image *ret)
         ret->architecture = xstrdup(architectures.items[0]);
     podman_output_values(output, "tag", &ret->tags);
     read_quoted(output, "volume", &ret->volumes);
+    read_quoted(output, "port", &ret->ports);
     return true;
 }
 
@@ -67,6 +69,7 @@ void image_copy(struct image *to, const struct image *from)
     strlist_copy(&to->digests, &from->digests);
     strlist_copy(&to->tags, &from->tags);
     strlist_copy(&to->volumes, &from->volumes);
+    strlist_copy(&to->ports, &from->ports);
 }
 
 void image_done(struct image *image)
@@ -76,6 +79,7 @@ void image_done(struct image *image)
     strlist_done(&image->digests);
     strlist_done(&image->tags);
     strlist_done(&image->volumes);
+    strlist_done(&image->ports);
     *image = (struct image){0};
 }
 
@@ -164,5 +168,21 @@ void image_uncovered_volumes(const struct image *image, const struct quadlet *qu
             is_covered = is_same_path(image->volumes.items[i], targets.items[j]);
         if (!is_covered)
             strlist_add(ret, image->volumes.items[i]);
+    }
+}
+
+/* ---- ports ---- */
+
+void image_unannounced_udp_ports(const struct image *image, const struct service_rules *rules,
+                                 struct strlist *ret)
+{
+    for (size_t i = 0; i < image->ports.count && rules->all_ports; i++) {
+        const char *text = image->ports.items[i], *slash = strchrnul(text, '/');
+        unsigned port;
+
+        /* Without leading zeros, each port has one spelling. */
+        if (streq(slash, "/udp") && text[0] != '0' && text_number(text, slash, UINT16_MAX, &port) &&
+            !service_names_port(rules, port, true))
+            strlist_take(ret, xasprintf("%u", port));
     }
 }

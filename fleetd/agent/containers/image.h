@@ -6,6 +6,7 @@
 
 #include "base/str.h"
 #include "units/quadlet/quadlet.h"
+#include "units/service.h"
 
 #define IMAGE_ID_SIZE 65 /* 64 hex digits and a NUL. */
 
@@ -15,6 +16,7 @@
     "image {{.Id}}\nlayer {{index .GraphDriver.Data \"UpperDir\"}}\ndigest {{.Digest}}\n" \
     "{{range .RepoDigests}}digest {{.}}\n{{end}}{{range .RepoTags}}tag {{.}}\n{{end}}"    \
     "{{range $path, $_ := .Config.Volumes}}volume {{printf \"%q\" $path}}\n{{end}}"       \
+    "{{range $port, $_ := .Config.ExposedPorts}}port {{printf \"%q\" $port}}\n{{end}}"    \
     "arch {{printf \"%q\" .Architecture}}"
 
 /* A listing is the output of this command. */
@@ -29,6 +31,7 @@ struct image {
     struct strlist digests; /* Of all manifests by which the host knows it; the first one first. */
     struct strlist tags;    /* "REPOSITORY:TAG" */
     struct strlist volumes; /* The paths of its VOLUME instructions. */
+    struct strlist ports;   /* Those of its EXPOSE instructions: "80/tcp". */
 };
 
 /* 'ret' must be all zero. Returns whether the output describes an image. */
@@ -49,3 +52,7 @@ bool image_find_tag(const char *listing, const char *tag, char ret[static IMAGE_
  * stop. */
 void image_uncovered_volumes(const struct image *image, const struct quadlet *quadlet,
                              const struct unit_file *file, struct strlist *ret);
+
+/* With AllPorts=yes, appends the number of each UDP port that the image exposes and Announce= lacks. */
+void image_unannounced_udp_ports(const struct image *image, const struct service_rules *rules,
+                                 struct strlist *ret);

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "fleetd/agent/ports/port_map.h"
 #include "units/name.h"
 #include "units/quadlet/ports.h"
 #include "units/quadlet/restriction.h"
@@ -15,6 +16,8 @@
 
 /* The variables that fleet passes into a container. The unit's own Environment= and EnvironmentFile= win. */
 #define VARIABLES_FILE "fleet.env"
+
+#define DISCARD_PORT 9 /* RFC 863 */
 
 bool generator_reads_section(const char *section)
 {
@@ -306,6 +309,20 @@ static void publish_private_ports(struct unit_file *file, const struct service_r
     }
 }
 
+/* Podman's translation of the gate's UDP port shows fleet-ports the container's address (forward/gates.h). */
+static void publish_unannounced_ports(struct unit_file *file, const struct input_request *request)
+{
+    for (size_t i = 0; i < request->port_key_count; i++) {
+        const unsigned key = request->port_keys[i];
+        _cleanup_(freep) char *variable = port_key_variable(key);
+
+        if (key == PORT_KEY_GATE)
+            add(file, "Container", "PublishPort", "127.0.0.1:${%s}:%d/udp", variable, DISCARD_PORT);
+        else
+            add(file, "Container", "PublishPort", "${%s}:%u/udp", variable, service_exposed_port(key));
+    }
+}
+
 /* For a name without a value, Podman takes the service's variable if there is one. */
 static char *variables_text(const struct input_request *request)
 {
@@ -470,6 +487,7 @@ static int add_unit(struct generator_input *input, const struct input_request *r
     if (quadlet_has_own_network(quadlet))
         add_hosts(file, section, request->hosts);
     publish_private_ports(file, &request->requirements->service, section);
+    publish_unannounced_ports(file, request);
     if (quadlet->kind == QUADLET_CONTAINER)
         adapt_to_generator(file, request);
     added = add_file(input, name, NULL);

@@ -23,6 +23,8 @@ struct input_request {
     const char *variables;         /* Of Needs=, a line for each; may be NULL. */
     const struct strlist *hosts;   /* Values for AddHost=. */
     const struct strlist *secrets; /* "NAME=PODMAN-NAME" for each Secret= that is a credential. */
+    const unsigned *port_keys;     /* Of the ports that AllPorts=yes needs on the host (units/service.h). */
+    size_t port_key_count;
     bool keeps_mounts; /* Makes the input of fleet 3.0, without the corrections of shipped_mounts.h. */
 };
 

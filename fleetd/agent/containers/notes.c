@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "fleetd/agent/ports/private_tokens.h"
 #include "fleetd/agent/prepare/written_unit.h"
 
@@ -22,11 +23,17 @@ char *container_note(const char *kind, const char *value)
 
 char *container_warning(const struct revision *written)
 {
-    _cleanup_(strlist_done) struct strlist paths = {0}, files = {0}, ports = {0}, parts = {0};
+    _cleanup_(strlist_done) struct strlist paths = {0}, files = {0}, ports = {0}, unserved = {0}, parts = {0};
 
     written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_UNCOVERED, &paths);
     written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_DIFFERS, &files);
     written_unit_select(revision_tokens(written), PRIVATE_STEP ":" PRIVATE_FOREIGN, &ports);
+    written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_UNSERVED, &unserved);
+    if (unserved.count > 0)
+        strlist_take(&parts,
+                     xasprintf("its image exposes more than %d UDP ports, so no service reaches some, "
+                               "such as %s/udp: announce those that clients use",
+                               EXPOSED_PORTS_MAX, unserved.items[0]));
     for (size_t i = 0; i < ports.count; i++)
         strlist_take(
             &parts,
@@ -54,4 +61,18 @@ bool container_is_unit(const struct revision *written)
 
     written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_GENERATED, &generated);
     return generated.count > 0;
+}
+
+size_t container_list_port_keys(const struct strlist *tokens, unsigned ret[static 1 + EXPOSED_PORTS_MAX])
+{
+    _cleanup_(strlist_done) struct strlist exposed = {0};
+    size_t count = 0;
+    unsigned port;
+
+    ret[count++] = PORT_KEY_GATE;
+    written_unit_select(tokens, CONTAINER_STEP ":" NOTE_EXPOSED, &exposed);
+    for (size_t i = 0; i < exposed.count && i < EXPOSED_PORTS_MAX; i++)
+        if (parse_unsigned(exposed.items[i], 1, UINT16_MAX, &port) >= 0)
+            ret[count++] = PORT_KEY_EXPOSED + port;
+    return count;
 }

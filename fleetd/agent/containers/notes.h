@@ -3,11 +3,14 @@
 #pragma once
 
 #include "fleetd/agent/revision.h"
+#include "units/service.h"
 
 #define CONTAINER_STEP "container" /* The name of the step, and of its tokens. */
 
 #define NOTE_GENERATED "generated=" /* The directory of the generator's files. Each Quadlet unit has it. */
 #define NOTE_UNCOVERED "uncovered=" /* A VOLUME of the image that has no Volume=. */
+#define NOTE_EXPOSED   "exposed="   /* A UDP port of the image that AllPorts=yes serves. */
+#define NOTE_UNSERVED  "unserved="  /* The first such port beyond EXPOSED_PORTS_MAX. */
 #define NOTE_DIFFERS   "differs="   /* A .network or .volume file that differs from what the host has. */
 #define NOTE_NAME      "name="      /* Podman's name of the container. */
 #define NOTE_POD       "pod="       /* Podman's name of the pod, in the pod's own unit. */
@@ -24,3 +27,7 @@ char *container_warning(const struct revision *written);
 
 /* Whether it was made of a Quadlet file. */
 bool container_is_unit(const struct revision *written);
+
+/* Lists the keys (units/service.h) of the ports that AllPorts=yes needs on the host, and returns their
+ * number. 'tokens' are those of a preparation. */
+size_t container_list_port_keys(const struct strlist *tokens, unsigned ret[static 1 + EXPOSED_PORTS_MAX]);

@@ -206,6 +206,15 @@ static enum prepare_result get_by_kind(struct preparation *p, struct container_s
     return PREPARE_DONE;
 }
 
+static void note_exposed_ports(struct preparation *p, const struct image *image)
+{
+    _cleanup_(strlist_done) struct strlist ports = {0};
+
+    image_unannounced_udp_ports(image, &p->requirements->service, &ports);
+    for (size_t i = 0; i < ports.count && i <= EXPOSED_PORTS_MAX; i++)
+        container_use(p, i < EXPOSED_PORTS_MAX ? NOTE_EXPOSED : NOTE_UNSERVED, ports.items[i]);
+}
+
 enum prepare_result container_get_image(struct preparation *p, struct container_state *state)
 {
     const Fleet__ShareUnit *share = p->assignment;
@@ -220,6 +229,7 @@ enum prepare_result container_get_image(struct preparation *p, struct container_
     if (result != PREPARE_DONE || state->image.id[0] == '\0')
         return result;
     container_use(p, OWNED_IMAGE, state->image.id);
+    note_exposed_ports(p, &state->image);
     if (!p->requirements->job.ends)
         image_uncovered_volumes(&state->image, p->requirements->quadlet, p->file, &uncovered);
     for (size_t i = 0; i < uncovered.count && i < NOTES_MAX; i++) {

@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/ports/port_map.h"
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/text.h"
 
@@ -32,7 +33,7 @@ bool port_token_parse(const char *token, struct agent_port *ret)
 {
     const char *equals = strchr(token, '=');
 
-    return equals != NULL && text_number(token, equals, UINT16_MAX, &ret->announced) &&
+    return equals != NULL && text_number(token, equals, PORT_KEY_EXPOSED + UINT16_MAX, &ret->announced) &&
            text_number(equals + 1, equals + strlen(equals), UINT16_MAX, &ret->port);
 }
 
@@ -60,5 +61,29 @@ void port_map_write(const struct agent_ports *map, const struct service_rules *r
             written_unit_add(unit, "Service", "Environment", "PORT=%u", port);
         if (rules->ports[i].name[0] != '\0')
             written_unit_add(unit, "Service", "Environment", "%s=%u", name, port);
+    }
+}
+
+bool port_key_is_announced(unsigned key)
+{
+    return key != PORT_KEY_GATE && key < PORT_KEY_EXPOSED;
+}
+
+char *port_key_variable(unsigned key)
+{
+    return key == PORT_KEY_GATE ? xstrdup("FLEET_GATE")
+                                : xasprintf("FLEET_UDP_%u", service_exposed_port(key));
+}
+
+void port_map_write_unannounced(const struct agent_ports *map, struct written_unit *unit)
+{
+    for (size_t i = 0; i < map->count; i++) {
+        const unsigned key = map->items[i].announced;
+        _cleanup_(freep) char *name = NULL;
+
+        if (port_key_is_announced(key))
+            continue;
+        name = port_key_variable(key);
+        written_unit_add(unit, "Service", "Environment", "%s=%u", name, map->items[i].port);
     }
 }

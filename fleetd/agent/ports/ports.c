@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/port_probe.h"
@@ -39,29 +40,45 @@ static unsigned take_port(struct agent *agent)
     return port_pool_take(&agent->port_pool, port_is_free);
 }
 
-enum prepare_result ports_complete(struct preparation *p, struct agent_ports *map)
+static enum prepare_result complete_key(struct preparation *p, struct agent_ports *map, unsigned key)
 {
-    const struct service_rules *rules = &p->requirements->service;
+    unsigned port = port_map_find(map, key);
+    _cleanup_(freep) char *token = NULL;
 
-    for (size_t i = 0; i < rules->port_count; i++) {
-        const unsigned announced = rules->ports[i].port;
-        unsigned port = port_map_find(map, announced);
-        _cleanup_(freep) char *token = NULL;
-
-        if (port == 0) {
-            port = take_port(p->agent);
-            if (port == 0)
-                return prepare_fail(p, "no port from %u to %u is free (dynamic_ports in fleet.conf)",
-                                    p->agent->first_port, p->agent->last_port);
-            port_map_add(map, announced, port);
-        }
-        token = xasprintf("%u=%u", announced, port);
-        prepare_use(p, token);
+    if (port == 0) {
+        port = take_port(p->agent);
+        if (port == 0)
+            return prepare_fail(p, "no port from %u to %u is free (dynamic_ports in fleet.conf)",
+                                p->agent->first_port, p->agent->last_port);
+        port_map_add(map, key, port);
     }
+    token = xasprintf("%u=%u", key, port);
+    prepare_use(p, token);
     return PREPARE_DONE;
 }
 
-/* ---- the step ---- */
+enum prepare_result ports_complete(struct preparation *p, struct agent_ports *map)
+{
+    const struct service_rules *rules = &p->requirements->service;
+    enum prepare_result result = PREPARE_DONE;
+
+    for (size_t i = 0; i < rules->port_count && result == PREPARE_DONE; i++)
+        result = complete_key(p, map, rules->ports[i].port);
+    return result;
+}
+
+enum prepare_result ports_complete_unannounced(struct preparation *p, struct agent_ports *map)
+{
+    unsigned keys[1 + EXPOSED_PORTS_MAX];
+    const size_t count = p->requirements->service.all_ports ? container_list_port_keys(&p->tokens, keys) : 0;
+    enum prepare_result result = PREPARE_DONE;
+
+    for (size_t i = 0; i < count && result == PREPARE_DONE; i++)
+        result = complete_key(p, map, keys[i]);
+    return result;
+}
+
+/* ---- the step for DynamicPort= ---- */
 
 static bool applies(const struct preparation *p)
 {
@@ -87,14 +104,19 @@ static struct agent_ports present_ports(const struct preparation *p)
     return kept;
 }
 
-static enum prepare_result prepare(struct preparation *p, void **state)
+static struct agent_ports *map_of_state(const struct preparation *p, void **state)
 {
     if (*state == NULL) {
         const struct agent_ports present = present_ports(p);
 
         *state = xmemdup(&present, sizeof present);
     }
-    return ports_complete(p, *state);
+    return *state;
+}
+
+static enum prepare_result prepare(struct preparation *p, void **state)
+{
+    return ports_complete(p, map_of_state(p, state));
 }
 
 static void release(struct preparation *p, void *state)
@@ -119,3 +141,29 @@ const struct prepare_step prepare_ports_step = {.name = PORTS_STEP,
                                                 .release = release,
                                                 .write = write_variables,
                                                 .collect = collect};
+
+/* ---- the step for AllPorts= ---- */
+
+static bool has_all_ports(const struct preparation *p)
+{
+    return p->requirements->service.all_ports && p->requirements->quadlet != NULL;
+}
+
+static enum prepare_result prepare_unannounced(struct preparation *p, void **state)
+{
+    return ports_complete_unannounced(p, map_of_state(p, state));
+}
+
+/* The state may also have the ports of an earlier image. */
+static void write_unannounced(const struct preparation *p, const void *state, struct written_unit *unit)
+{
+    const struct agent_ports used = port_map_of_tokens(&p->tokens, PORTS_STEP);
+
+    port_map_write_unannounced(&used, unit);
+}
+
+const struct prepare_step prepare_all_ports_step = {.name = PORTS_STEP,
+                                                    .applies = has_all_ports,
+                                                    .prepare = prepare_unannounced,
+                                                    .release = release,
+                                                    .write = write_unannounced};

@@ -114,6 +114,30 @@ static bool use_ports(struct preparation *p, const struct agent_ports *map)
     return has_any;
 }
 
+/* The ports for AllPorts=yes are closed with any setting: the user has not named them. */
+static bool use_unannounced_ports(struct preparation *p, const struct agent_ports *map)
+{
+    if (!p->requirements->service.all_ports)
+        return false;
+    if (p->unit == NULL) {
+        private_step_use(p, PRIVATE_AHEAD);
+        return true;
+    }
+    for (size_t i = 0; i < map->count; i++) {
+        const struct agent_port *port = &map->items[i];
+
+        if (port->announced == PORT_KEY_GATE) {
+            _cleanup_(freep) char *gate = xasprintf(PORTS_GATE "%u", port->port);
+
+            use_port(p, PRIVATE_ALWAYS, &(struct announced_port){.udp = false}, port->port);
+            private_step_use(p, gate);
+        } else if (service_exposed_port(port->announced) != 0) {
+            use_port(p, PRIVATE_ALWAYS, &(struct announced_port){.udp = true}, port->port);
+        }
+    }
+    return true;
+}
+
 static bool is_restricted(const struct preparation *p)
 {
     return p->requirements->quadlet != NULL && p->requirements->service.is_restricted;
@@ -123,7 +147,8 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
 {
     const struct private_ports *ports = &p->agent->private_ports;
     const unsigned foreign = find_foreign_port(p);
-    const bool closes = foreign == 0 && use_ports(p, map), restricts = is_restricted(p);
+    const bool closes = foreign == 0 && use_ports(p, map), restricts = is_restricted(p),
+               has_gate = use_unannounced_ports(p, map);
     const char *error;
     int r;
 
@@ -133,13 +158,14 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
             "cannot close port %u for PrivatePorts=yes, because another program listens there: "
             "stop that program, or choose another port or machine",
             foreign);
-    if ((!closes && !restricts) || p->is_carried_out)
+    if ((!closes && !restricts && !has_gate) || p->is_carried_out)
         return PREPARE_DONE;
     r = private_ports_check(p->agent, &error);
     if (r < 0)
         return prepare_fail(p, "cannot %s: %s",
-                            restricts
-                                ? "load the rules for RestrictServices="
+                            restricts ? "load the rules for RestrictServices="
+                            : has_gate
+                                ? "load the rules for AllPorts="
                                 : "close its announced ports to hosts outside the cluster (private_ports)",
                             error);
     /* Without the cluster's addresses, the rules would take other machines for the outside. */
@@ -151,7 +177,7 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
 
 static bool applies(const struct preparation *p)
 {
-    return (p->requirements->quadlet != NULL && p->requirements->service.port_count > 0) ||
+    return (p->requirements->quadlet != NULL && service_is_offered(&p->requirements->service)) ||
            is_restricted(p) || p->assignment->closes_ports || p->requirements->service.privacy == PRIVACY_YES;
 }
 

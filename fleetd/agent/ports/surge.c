@@ -351,6 +351,8 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     enum prepare_result result = ports_complete(p, &p->surge_ports);
 
     if (result == PREPARE_DONE)
+        result = ports_complete_unannounced(p, &p->surge_ports);
+    if (result == PREPARE_DONE)
         result = private_step_close(p, &p->surge_ports);
     if (result == PREPARE_DONE)
         result = bind_to_lease(p);
@@ -366,6 +368,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     if (result != PREPARE_DONE)
         return result;
     port_map_write(&p->surge_ports, &p->requirements->service, &variables);
+    port_map_write_unannounced(&p->surge_ports, &variables);
     p->surge_ports.count = 0;
     if (p->requirements->quadlet != NULL)
         container_rename_surge(settings->file);

@@ -111,7 +111,8 @@ void refusals_explain(const struct scheduler *scheduler, const struct registry *
         service = registry_service_at(registry, target.address);
         if (service == NULL)
             text = explain_port(scheduler, registry, &unit->requirements->service.known, &target);
-        else if (!strlist_has(&unit->requirements->service.known, service))
+        else if (!strlist_has(&unit->requirements->service.known, service) ||
+                 strlist_has(&unit->requirements->service.hidden, service))
             text = xasprintf(REFUSED "the service %s; to allow it, add Needs=-%s", service, service);
         if (text != NULL && !strlist_has(ret, text))
             strlist_add(ret, text);

@@ -38,6 +38,7 @@ struct api_stream {
     /* The far end. */
     char *unit, *ip;
     unsigned host_port;
+    bool is_service_address; /* 'ip' is one. */
     json_t *grant;
     struct api_ask *ask;
 };
@@ -249,15 +250,32 @@ static void consider_instance(struct api_stream *stream, const char *service,
     }
 }
 
+/* Only the service's address leads to a port that is not announced, so the client cannot name an instance. */
+static void consider_gates(struct api_stream *stream, const Fleet__ServiceRecord *record, struct choice *best)
+{
+    for (size_t i = 0; i < record->n_instances && record->address[0] != '\0'; i++) {
+        const Fleet__ServiceInstance *instance = record->instances[i];
+
+        if (instance->gate == 0 || !consider(stream, instance->unit, instance->machine_id, true, best))
+            continue;
+        stream->host_port = stream->port;
+        stream->is_service_address = true;
+        free(stream->ip);
+        stream->ip = xstrdup(record->address);
+    }
+}
+
 static int choose_instance(struct api_stream *stream, struct choice *best, struct err *err)
 {
     _cleanup_(freep) char *name = unit_name_mangle(stream->service), *service = service_name_of(name);
+    const bool may_use_gate = !stream->for_viewers && !unit_name_is_instance(name);
     const struct registry_unit *unit;
     Fleet__ServiceRecord *record;
 
     if (service == NULL)
         return err_set(err, -EINVAL, "\"%s\" is not the name of a service", stream->service);
     record = scheduler_service(api_scheduler(stream->request), service);
+    stream->is_service_address = false;
     for (size_t i = 0; i < record->n_instances + record->n_leaving; i++) {
         const Fleet__ServiceInstance *instance =
             i < record->n_instances ? record->instances[i] : record->leaving[i - record->n_instances];
@@ -265,11 +283,14 @@ static int choose_instance(struct api_stream *stream, struct choice *best, struc
         if (!unit_name_is_instance(name) || streq(name, instance->unit))
             consider_instance(stream, service, instance, best);
     }
+    if (best->machine == NULL && may_use_gate)
+        consider_gates(stream, record, best);
     fleet__service_record__free_unpacked(record, NULL);
     if (best->machine != NULL)
         return 0;
     REGISTRY_FOREACH (unit, api_registry(stream->request), INDEX_ANNOUNCING, service)
-        if (find_announced(stream, service, unit->name, &unit->requirements->service) != NULL)
+        if (find_announced(stream, service, unit->name, &unit->requirements->service) != NULL ||
+            (may_use_gate && service_has_all_ports(service, unit->name, &unit->requirements->service)))
             return 0;
     if (stream->for_viewers)
         return err_set(err, -ENOENT, "no unit of the service %s has ViewerPort=%u", service,
@@ -387,6 +408,7 @@ static int ask_machine(struct api_stream *stream, const char *machine_id, Fleet_
     far.unit = stream->unit;
     far.ip = stream->ip;
     far.port = stream->host_port;
+    far.is_service_address = stream->is_service_address;
     far.command = stream->command.items;
     far.n_command = stream->command.count;
     far.user = (char *)stream->user;

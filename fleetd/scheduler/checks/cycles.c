@@ -82,7 +82,7 @@ int check_machine_of_cycle(struct unit_changes *changes, struct unit_change *cha
 
 static bool may_close_cycle(const struct requirements *r)
 {
-    return r != NULL && (r->service.port_count > 0 || r->job.run_once) &&
+    return r != NULL && (service_is_offered(&r->service) || r->job.run_once) &&
            r->service.needs.count + r->service.jobs.count > 0;
 }
 

@@ -123,7 +123,7 @@ void host_names_list(const struct registry *registry, const struct registry_unit
         const char *service = services->items[i], *address = registry_service_address(registry, service);
         _cleanup_(strlist_done) struct strlist names = {0};
 
-        if (address == NULL)
+        if (address == NULL || strlist_has(&r->service.hidden, service))
             continue;
         strlist_take(ret, xasprintf("%s.%s:%s", service, domain, address));
         service_add_local_names(&r->service, service, &names);

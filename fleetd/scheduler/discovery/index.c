@@ -307,7 +307,7 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
         return;
     if (unit != NULL)
         mark_environments(scheduler, unit);
-    if (rules->port_count == 0 && older_names.count == 0 && rules->known.count == 0) {
+    if (!service_is_offered(rules) && older_names.count == 0 && rules->known.count == 0) {
         if (unit != NULL)
             service_forget_unit(scheduler, unit);
         return;

@@ -509,6 +509,8 @@ char *scheduler_environment(const struct scheduler *scheduler, const struct requ
     for (size_t i = 0; i < needs->count; i++) {
         _cleanup_(strlist_done) struct strlist names = {0};
 
+        if (strlist_has(&requirements->service.hidden, needs->items[i]))
+            continue;
         service_add_local_names(&requirements->service, needs->items[i], &names);
         for (size_t j = 0; j < names.count; j++)
             add_service(scheduler, needs->items[i], names.items[j], domain, &text);

@@ -15,34 +15,46 @@ unsigned stored_port(const struct registry_unit *unit, unsigned announced)
     return 0;
 }
 
+/* Lists the keys whose ports the registry records, and returns their number. */
+static size_t list_keys(const struct service_rules *rules, unsigned ret[static PORT_KEYS_MAX])
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < rules->port_count && rules->dynamic; i++)
+        ret[count++] = rules->ports[i].port;
+    if (rules->all_ports)
+        ret[count++] = PORT_KEY_GATE;
+    return count;
+}
+
 static bool must_record(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct service_rules *rules = &unit->requirements->service;
+    unsigned keys[PORT_KEYS_MAX];
+    const size_t count = list_keys(&unit->requirements->service, keys);
     const struct scheduler_report *report =
-        rules->dynamic ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
+        count > 0 ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
 
     if (report == NULL || !copy_serves(report) ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_COPY_PORTS)
         return false;
-    for (size_t i = 0; i < rules->port_count; i++)
-        if (reported_port(&report->details->ports, rules->ports[i].port) !=
-            stored_port(unit, rules->ports[i].port))
+    for (size_t i = 0; i < count; i++)
+        if (reported_port(&report->details->ports, keys[i]) != stored_port(unit, keys[i]))
             return true;
     return false;
 }
 
 static bool add_ports(const struct scheduler *scheduler, const struct registry_unit *unit, void *body)
 {
-    const struct service_rules *rules = &unit->requirements->service;
+    unsigned keys[PORT_KEYS_MAX];
+    const size_t count = list_keys(&unit->requirements->service, keys);
     const struct reported_ports *ports =
         &scheduler_report(scheduler, unit->target, unit->name)->details->ports;
     Fleet__CopyPorts *copy = PROPOSAL_ADD((Fleet__RecordRuns *)body, ports, fleet__copy_ports__init);
 
     copy->unit = xstrdup(unit->name);
     copy->machine_id = xstrdup(unit->target);
-    for (size_t i = 0; i < rules->port_count; i++)
-        PROPOSAL_APPEND(copy, ports) =
-            rules->ports[i].port << PORT_BITS | reported_port(ports, rules->ports[i].port);
+    for (size_t i = 0; i < count; i++)
+        PROPOSAL_APPEND(copy, ports) = keys[i] << PORT_BITS | reported_port(ports, keys[i]);
     return true;
 }
 

@@ -181,7 +181,7 @@ struct place {
     const struct registry_unit *unit;
     const struct host *host;
     const struct service_rules *rules;  /* Of the revision that runs there. */
-    const struct reported_ports *ports; /* With DynamicPort=yes. NULL: the machine has not reported. */
+    const struct reported_ports *ports; /* Those of its host. NULL: the machine has not reported. */
     enum presence presence;
 };
 
@@ -197,7 +197,7 @@ static bool announces(const struct service_rules *rules, const char *unit, const
     for (size_t i = 0; i < rules->port_count; i++)
         if (service_has_port(service->name, unit, rules, &rules->ports[i]))
             return true;
-    return false;
+    return service_has_all_ports(service->name, unit, rules);
 }
 
 static unsigned dynamic_port(const struct place *place, unsigned announced)
@@ -206,9 +206,27 @@ static unsigned dynamic_port(const struct place *place, unsigned announced)
                                 : stored_port(place->unit, announced);
 }
 
-/* A copy with DynamicPort=yes cannot be reached before its machine has reported the ports to some leader. */
+/* The UDP port of the image's EXPOSE that the copy's port with this index stands for; 0: none. */
+static unsigned exposed_port(const struct place *place, const char *service, size_t index)
+{
+    const unsigned port = service_exposed_port(place->ports->items[index].announced);
+
+    if (port == 0 || service_names_port(place->rules, port, true))
+        return 0;
+    return service_has_all_ports(service, place->unit->name, place->rules) ? port : 0;
+}
+
+static size_t reported_count(const struct place *place)
+{
+    return place->ports != NULL ? place->ports->count : 0;
+}
+
+/* A copy cannot be reached before its machine has reported the dynamic ports to some leader. The gate counts
+ * only if there is no other way to the copy. */
 static bool has_ports(const struct place *place)
 {
+    if (place->rules->port_count == 0)
+        return dynamic_port(place, PORT_KEY_GATE) != 0;
     for (size_t i = 0; i < place->rules->port_count && place->rules->dynamic; i++)
         if (dynamic_port(place, place->rules->ports[i].port) == 0)
             return false;
@@ -372,23 +390,43 @@ struct announced {
     size_t capacity;
 };
 
-static void add_announced(struct announced *to, const char *unit, const struct service_rules *rules)
+/* The port's name in the record. The caller owns it. */
+static char *name_exposed(unsigned port)
+{
+    return xasprintf("exposed-%u", port);
+}
+
+static void add_one(struct announced *to, const char *unit, const struct announced_port *port)
 {
     Fleet__ServiceRecord *record = to->record;
+    _cleanup_(freep) char *key = NULL;
+    unsigned group;
 
-    for (size_t i = 0; i < rules->port_count && record->n_announced < RECORD_PORTS_MAX; i++) {
-        const struct announced_port *port = &rules->ports[i];
-        _cleanup_(freep) char *key = NULL;
-        unsigned group;
+    if (record->n_announced >= RECORD_PORTS_MAX)
+        return;
+    group = group_of(to->groups, unit, port->name, port->udp);
+    key = xasprintf("%u %u", group, port->port);
+    if (numbering_intern(&to->listed, key) <= record->n_announced)
+        return;
+    GROW(record->announced, to->capacity, record->n_announced + 1);
+    record->announced[record->n_announced++] = new_port(port, group);
+}
 
-        if (!service_has_port(to->service->name, unit, rules, port))
-            continue;
-        group = group_of(to->groups, unit, port->name, port->udp);
-        key = xasprintf("%u %u", group, port->port);
-        if (numbering_intern(&to->listed, key) <= record->n_announced)
-            continue;
-        GROW(record->announced, to->capacity, record->n_announced + 1);
-        record->announced[record->n_announced++] = new_port(port, group);
+static void add_announced(struct announced *to, const char *unit, const struct service_rules *rules)
+{
+    for (size_t i = 0; i < rules->port_count; i++)
+        if (service_has_port(to->service->name, unit, rules, &rules->ports[i]))
+            add_one(to, unit, &rules->ports[i]);
+}
+
+static void add_exposed(struct announced *to, const struct place *place)
+{
+    for (size_t i = 0; i < reported_count(place); i++) {
+        const unsigned port = exposed_port(place, to->service->name, i);
+        _cleanup_(freep) char *name = port != 0 ? name_exposed(port) : NULL;
+
+        if (port != 0)
+            add_one(to, place->unit->name, &(struct announced_port){.name = name, .port = port, .udp = true});
     }
 }
 
@@ -409,6 +447,8 @@ static void fill_announced(const struct scheduler *scheduler, const struct servi
     for (size_t i = 0; i < places->count; i++)
         if (places->items[i].rules != &places->items[i].unit->requirements->service)
             add_announced(&announced, places->items[i].unit->name, places->items[i].rules);
+    for (size_t i = 0; i < places->count; i++)
+        add_exposed(&announced, &places->items[i]);
     numbering_done(&announced.listed);
 }
 
@@ -448,7 +488,7 @@ static void add_ports(const struct registry *registry, Fleet__ServiceInstance *i
 {
     const struct service_rules *rules = place->rules;
 
-    instance->ports = xcalloc(rules->port_count, sizeof *instance->ports);
+    instance->ports = xcalloc(rules->port_count + reported_count(place), sizeof *instance->ports);
     for (size_t i = 0; i < rules->port_count; i++) {
         Fleet__ServicePort *port;
 
@@ -459,6 +499,25 @@ static void add_ports(const struct registry *registry, Fleet__ServiceInstance *i
             port->port = dynamic_port(place, rules->ports[i].port);
         port->name = xstrdup(rules->ports[i].name);
         port->is_private = is_closed(registry, rules, &rules->ports[i]);
+        instance->ports[instance->n_ports++] = port;
+    }
+}
+
+/* Comes after add_ports(). */
+static void add_unannounced_ports(Fleet__ServiceInstance *instance, const char *service,
+                                  const struct place *place)
+{
+    if (service_has_all_ports(service, instance->unit, place->rules))
+        instance->gate = dynamic_port(place, PORT_KEY_GATE);
+    for (size_t i = 0; i < reported_count(place); i++) {
+        const unsigned exposed = exposed_port(place, service, i);
+        Fleet__ServicePort *port;
+
+        if (exposed == 0)
+            continue;
+        port = new_port(&(struct announced_port){.port = place->ports->items[i].port, .udp = true}, 0);
+        port->name = name_exposed(exposed);
+        port->is_private = true;
         instance->ports[instance->n_ports++] = port;
     }
 }
@@ -475,6 +534,7 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
         instance->instance = xstrndup(parts.instance, parts.instance_size);
     instance->is_preferred_locally = place->rules->prefers_local;
     add_ports(scheduler->registry, instance, service, place);
+    add_unannounced_ports(instance, service, place);
     return instance;
 }
 

@@ -459,6 +459,38 @@ static void volumes_of_the_image_need_a_mount(void **state)
     assert_string_equal(uncovered.items[0], "/var/db");
 }
 
+static void only_unannounced_udp_ports_of_the_image_are_published(void **state)
+{
+    struct announced_port announced[] = {{.port = 53, .udp = true}, {.port = 54}};
+    struct service_rules rules = {.ports = announced, .port_count = ARRAY_SIZE(announced)};
+    _cleanup_(strlist_done) struct strlist ports = {0};
+    _cleanup_(image_done) struct image image = {0};
+    _cleanup_(freep) char *text = NULL;
+
+    assert_true(
+        image_read("image " ID_A "\nport \"53/udp\"\nport \"54/udp\"\nport \"054/udp\"\nport \"80/tcp\"\n"
+                   "port \"0/udp\"\nport \"65536/udp\"\nport \"1-9/udp\"\nport \"81\"\nport \"65535/udp\"\n",
+                   &image));
+    image_unannounced_udp_ports(&image, &rules, &ports);
+    assert_int_equal(ports.count, 0);
+    rules.all_ports = true;
+    image_unannounced_udp_ports(&image, &rules, &ports);
+    text = strlist_join(&ports, " ");
+    assert_string_equal(text, "54 65535");
+}
+
+static void an_image_takes_a_limited_number_of_ports(void **state)
+{
+    _cleanup_(strlist_done) struct strlist tokens = {0};
+    unsigned keys[1 + EXPOSED_PORTS_MAX];
+
+    for (unsigned port = 1; port <= 100; port++)
+        strlist_take(&tokens, xasprintf(CONTAINER_STEP ":" NOTE_EXPOSED "%u", port));
+    assert_int_equal(container_list_port_keys(&tokens, keys), ARRAY_SIZE(keys));
+    assert_int_equal(keys[0], PORT_KEY_GATE);
+    assert_int_equal(service_exposed_port(keys[EXPOSED_PORTS_MAX]), EXPOSED_PORTS_MAX);
+}
+
 static void a_path_of_an_image_stays_one_word_of_the_header(void **state)
 {
     _cleanup_(freep) char *note = container_note(CONTAINER_STEP ":" NOTE_UNCOVERED, "/a b\n[Service]\\"),
@@ -554,6 +586,8 @@ int main(void)
         cmocka_unit_test(a_pull_has_the_units_ways_to_its_registry),
         cmocka_unit_test(one_name_is_not_always_one_image),
         cmocka_unit_test(volumes_of_the_image_need_a_mount),
+        cmocka_unit_test(only_unannounced_udp_ports_of_the_image_are_published),
+        cmocka_unit_test(an_image_takes_a_limited_number_of_ports),
         cmocka_unit_test(a_path_of_an_image_stays_one_word_of_the_header),
         cmocka_unit_test(only_what_fleet_has_pulled_is_its_own),
         cmocka_unit_test(a_failed_check_is_one_plain_line),

@@ -350,6 +350,54 @@ static void test_only_restrictions_add_their_hooks(void **state)
     }
 }
 
+static void test_other_tcp_ports_lead_to_the_gates(void **state)
+{
+    static const char *const in_order[] = {
+        "tcp dport 80 dnat to numgen random mod 1 map { 0 : 10.0.0.1 . 80 }", "== syn tcp window set ",
+        "== syn jump private", "== syn dnat to numgen random mod 1 map { 0 : 10.0.0.2 . 20000 }",
+        "reject with tcp reset"};
+    const struct network network = network_of("10.96.0.0/16");
+    Fleet__ServicePort http = port_of(80, false), *ports[] = {&http};
+    char *first = "10.0.0.1", *second = "10.0.0.2";
+    Fleet__ServiceInstance a = FLEET__SERVICE_INSTANCE__INIT, b = FLEET__SERVICE_INSTANCE__INIT,
+                           *instances[] = {&a, &b};
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT;
+    _cleanup_(freep) char *rules = NULL;
+    const char *at;
+
+    a.addresses = &first;
+    b.addresses = &second;
+    a.n_addresses = b.n_addresses = a.n_ports = 1;
+    a.ports = ports;
+    b.gate = 20000;
+    record.address = "10.96.0.5";
+    record.instances = instances;
+    record.n_instances = 2;
+    at = rules = rules_serve(&network, &record, "here");
+    for (size_t i = 0; i < ARRAY_SIZE(in_order); i++) {
+        at = strstr(at ?: "", in_order[i]);
+        assert_non_null(at);
+    }
+}
+
+static void test_a_gate_follows_its_container(void **state)
+{
+    _cleanup_(strlist_done) struct strlist old = {0}, new = {0}, none = {0};
+    _cleanup_(freep) char *change = NULL, *with = NULL, *without = NULL;
+
+    strlist_add_split(&old, "gate=20000 through=20000/10.89.0.2", ' ');
+    strlist_add_split(
+        &new, "gate=0 gate=20000 through=1/127.0.0.1 through=20000/10.89.0.3 through=x/10.89.0.4", ' ');
+    change = port_rules_change(&old, &new);
+    assert_string_equal(change, "delete element inet fleet_ports through { 20000 : 10.89.0.2 }; "
+                                "add element inet fleet_ports through { 20000 : 10.89.0.3 }; ");
+    strlist_add(&none, "host=tcp/80");
+    with = port_rules_install(&old, true);
+    without = port_rules_install(&none, true);
+    assert_non_null(strstr(with, "type nat hook"));
+    assert_null(strstr(without, "type nat hook"));
+}
+
 static void test_ports_of_packets(void **state)
 {
     uint8_t packet[28] = {0x45, [9] = IPPROTO_UDP, [23] = 53, [26] = 1};
@@ -422,6 +470,8 @@ int main(void)
         cmocka_unit_test(test_private_ports_change_by_their_difference),
         cmocka_unit_test(test_entries_of_restricted_containers),
         cmocka_unit_test(test_only_restrictions_add_their_hooks),
+        cmocka_unit_test(test_other_tcp_ports_lead_to_the_gates),
+        cmocka_unit_test(test_a_gate_follows_its_container),
         cmocka_unit_test(test_ports_of_packets),
         cmocka_unit_test(test_the_latest_refusals_are_kept),
         cmocka_unit_test(test_a_new_need_ends_the_refusals_of_its_bridge),

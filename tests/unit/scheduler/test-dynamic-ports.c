@@ -117,6 +117,65 @@ static void the_gate_rejects_invalid_ports(void **state)
     world_done(&w);
 }
 
+/* The gate and the host's ports of the first instance; "": the service has none. The caller owns the text. */
+static char *describe_instance(const struct world *w, const char *service)
+{
+    Fleet__ServiceRecord *record = scheduler_service(w->scheduler, service);
+    struct strbuf text = {0};
+
+    if (record->n_instances > 0) {
+        strbuf_addf(&text, "gate %u", record->instances[0]->gate);
+        for (size_t i = 0; i < record->instances[0]->n_ports; i++)
+            strbuf_addf(&text, " %u%s", record->instances[0]->ports[i]->port,
+                        record->instances[0]->ports[i]->udp ? "/udp" : "");
+    }
+    fleet__service_record__free_unpacked(record, NULL);
+    return strbuf_take(&text);
+}
+
+static void only_all_ports_lets_a_machine_add_unannounced_ones(void **state)
+{
+    static const struct {
+        const char *options, *service;
+        unsigned gate, exposed;
+        const char *listed, *stored; /* By this leader, and by the next. */
+    } cases[] = {
+        {"AllPorts=yes\n", "web", 20000, 53, "gate 20000 20001/udp", "gate 20000"},
+        {"AllPorts=yes\n", "web", 0, 53, "", ""},
+        {"AllPorts=yes\n", "web", 22, 53, "", ""},
+        {"AllPorts=yes\n", "web", 20000, 65536, "gate 20000", "gate 20000"},
+        {"AllPorts=yes\nServiceAlias=www\n", "www", 20000, 53, "gate 20000 20001/udp", "gate 20000"},
+        {"AllPorts=yes\nAnnounce=53/udp\n", "web", 20000, 53, "gate 20000 53/udp", "gate 20000 53/udp"},
+        {"AllPorts=yes\nAnnounce=http:80\n", "http", 20000, 53, "gate 0 80", "gate 0 80"},
+        {"Announce=80\n", "web", 20000, 53, "gate 0 80", "gate 0 80"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *options = xasprintf(ON_A "%s", cases[i].options), *listed = NULL,
+                              *stored = NULL;
+        struct item *item;
+        struct world w;
+
+        three_machines(&w);
+        raise_level(&w);
+        w.hashes = true;
+        user_submits(&w, ONE, options, LAUNCHED);
+        item = item_of(machine_of(&w, "a"), ONE);
+        item->unannounced[0].key = PORT_KEY_EXPOSED + cases[i].exposed;
+        item->unannounced[0].port = 20001;
+        item->unannounced[1].key = PORT_KEY_GATE;
+        item->unannounced[1].port = cases[i].gate;
+        reports(&w, "a", ONE, "active");
+        listed = describe_instance(&w, cases[i].service);
+        assert_string_equal(listed, cases[i].listed);
+        advance(&w, 1000);
+        leads(&w);
+        stored = describe_instance(&w, cases[i].service);
+        assert_string_equal(stored, cases[i].stored);
+        world_done(&w);
+    }
+}
+
 static void a_report_does_not_change_a_fixed_port(void **state)
 {
     struct world w;
@@ -162,6 +221,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_knows_the_ports),
         cmocka_unit_test(an_instance_that_has_stopped_serving_is_the_last_choice),
         cmocka_unit_test(the_gate_rejects_invalid_ports),
+        cmocka_unit_test(only_all_ports_lets_a_machine_add_unannounced_ones),
         cmocka_unit_test(a_report_does_not_change_a_fixed_port),
         cmocka_unit_test(variables_name_an_instance_only_without_a_service_network),
     };

@@ -133,6 +133,14 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     }
     if (item->port != 0)
         report->ports = ports_new(item->port, &report->n_ports);
+    for (size_t i = 0; i < ARRAY_SIZE(item->unannounced) && item->unannounced[i].port != 0; i++) {
+        size_t one, capacity = report->n_ports;
+        _cleanup_(freep) Fleet__DynamicPort **added = ports_new(item->unannounced[i].port, &one);
+
+        added[0]->announced = item->unannounced[i].key;
+        GROW(report->ports, capacity, report->n_ports + 1);
+        report->ports[report->n_ports++] = added[0];
+    }
     if (item->surge_port != 0) {
         report->surge = NEW0(Fleet__SurgeReport);
         fleet__surge_report__init(report->surge);

@@ -35,10 +35,13 @@ struct item {
     uint64_t busy_until_ms;    /* When the agent is done with the unit, if agents work by themselves. */
     unsigned port, surge_port; /* The host's ports for the announced port 80; 0: none. */
     unsigned url_status;       /* The response for its first URL; 0: it reports none. */
-    const char *error;         /* NULL: none. */
-    const char *preparing;     /* The progress of a preparation; NULL: there is none. */
-    const char *last_exit;     /* NULL: unknown. */
-    char hash[UNIT_HASH_SIZE]; /* Of its file; "": unknown. */
+    struct {
+        unsigned key, port;
+    } unannounced[2];                 /* For AllPorts=yes. The port 0 ends the list. */
+    const char *error;                /* NULL: none. */
+    const char *preparing;            /* The progress of a preparation; NULL: there is none. */
+    const char *last_exit;            /* NULL: unknown. */
+    char hash[UNIT_HASH_SIZE];        /* Of its file; "": unknown. */
     char wanted_hash[UNIT_HASH_SIZE]; /* The assigned one, if the world has 'hashes'. */
 };
 

@@ -220,7 +220,8 @@ static void test_only_a_newly_published_port_restarts(void **state)
     assert_false(restarts(IMAGE "PublishPort=80:80\n", IMAGE "PublishPort=80:80\n[X-Fleet]\nAnnounce=80\n"));
 }
 
-#define RESTRICT "[X-Fleet]\nRestrictServices=yes\n"
+#define RESTRICT  "[X-Fleet]\nRestrictServices=yes\n"
+#define ALL_PORTS "[X-Fleet]\nAllPorts=yes\n"
 
 static void test_another_reach_restarts(void **state)
 {
@@ -228,6 +229,10 @@ static void test_another_reach_restarts(void **state)
     assert_true(restarts(IMAGE RESTRICT "Needs=-db\n", IMAGE RESTRICT));
     assert_false(restarts(IMAGE RESTRICT "Needs=-db\n", IMAGE RESTRICT "Needs=db\n"));
     assert_false(restarts(IMAGE, IMAGE "[X-Fleet]\nRestrictServices=no\nPrivatePorts=no\n"));
+    assert_true(restarts(IMAGE, IMAGE "[X-Fleet]\nAllPorts=yes\n"));
+    assert_true(restarts(IMAGE RESTRICT "Needs=db\n", IMAGE RESTRICT "WaitsFor=db\n"));
+    assert_false(restarts(IMAGE RESTRICT "Needs=db\n", IMAGE RESTRICT "WaitsFor=db\nNeeds=-db\n"));
+    assert_false(restarts(IMAGE RESTRICT "Needs=db\n", IMAGE RESTRICT "Needs=-db\nWaitsFor=db\n"));
     /* Another name would restart all restricted containers after an upgrade. */
     assert_text(restriction_name("podmanR", "web.service"), "podmanR05tfw8iw");
 }
@@ -252,6 +257,15 @@ static void test_a_restriction_is_refused_where_it_cannot_work(void **state)
         {"a.pod", "[Pod]\nPodmanArgs=--share=ipc\n" RESTRICT, "--share=ipc"},
         {"a.pod", "[Pod]\nPodmanArgs=--infra=false\n" RESTRICT, "--infra=false"},
         {NULL, "[Service]\nExecStart=/bin/true\n" RESTRICT, "only for a container"},
+        {"a.container", IMAGE ALL_PORTS, ""},
+        {"a.container", IMAGE "Network=own.network\n" ALL_PORTS, ""},
+        {"a.container", IMAGE ALL_PORTS "DynamicPort=yes\n", "needs the port that clients use"},
+        {"a.container", IMAGE ALL_PORTS "Needs=a\n", "announces this service itself"},
+        {"a.container", IMAGE "[X-Fleet]\nAllPorts=80\n", "yes or no"},
+        {"a.container", IMAGE "[X-Fleet]\nWaitsFor=-db\n", "expected a service"},
+        {"a.container", IMAGE "Network=host\n" ALL_PORTS, "a network of its own"},
+        {"a.pod", "[Pod]\n" ALL_PORTS, "a network of its own"},
+        {NULL, "[Service]\nExecStart=/bin/true\n" ALL_PORTS, "a network of its own"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
