@@ -34,6 +34,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/notes.c fleetctl/compose/notes.h \
 	fleetctl/compose/places.c fleetctl/compose/places.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
+	fleetctl/compose/reach.c fleetctl/compose/reach.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \
 	fleetctl/compose/survey.c fleetctl/compose/survey.h \
@@ -60,6 +61,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/mounts.c fleetctl/convert/mounts.h \
 	fleetctl/convert/networks.c fleetctl/convert/networks.h \
 	fleetctl/convert/node.c fleetctl/convert/node.h \
+	fleetctl/convert/outside_hosts.c fleetctl/convert/outside_hosts.h \
 	fleetctl/convert/passwords.c fleetctl/convert/passwords.h \
 	fleetctl/convert/placeholders.c fleetctl/convert/placeholders.h \
 	fleetctl/convert/process.c fleetctl/convert/process.h \

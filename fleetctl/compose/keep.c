@@ -6,6 +6,7 @@
 #include "fleetctl/builds/builds.h"
 #include "fleetctl/compose/notes.h"
 #include "fleetctl/compose/programs.h"
+#include "fleetctl/compose/reach.h"
 #include "fleetctl/convert/secrets.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/compose_record.h"
@@ -59,8 +60,8 @@ static const char *describe_ties(struct project *p, const struct compose_unit *u
 
     strlist_copy(&ties, &unit->rules->state.used);
     UNIT_OPTION_FOREACH (option, unit->file, NULL, NULL) {
-        const char *tie =
-            project_text(p, "%s=%.*s", option->name, (int)strcspn(option->value, ":"), option->value);
+        const char *tie = project_text(p, "%s=%.*s", streq(option->name, "WaitsFor") ? "Needs" : option->name,
+                                       (int)strcspn(option->value, ":"), option->value);
 
         if (matches_any(tie, "MachineOf=* Network=* NetworkAlias=* Wants=* RunOnce=* Needs=[!-]*") &&
             !strlist_has(&ties, tie))
@@ -70,15 +71,10 @@ static const char *describe_ties(struct project *p, const struct compose_unit *u
     return project_keep(p, strlist_join(&ties, "\n"));
 }
 
-/* Whether other services name a port that the stored unit does not announce. */
-static bool lacks_port(const struct compose_unit *old, const struct compose_unit *new)
+/* Whether another service waits for a service name that the stored unit does not have. */
+static bool lacks_name(const struct compose_unit *old, const struct compose_unit *new)
 {
-    const struct service_rules *wanted = &new->rules->service;
-
-    for (size_t i = new->draft->own_port_count; i < wanted->port_count; i++)
-        if (!service_announces(&old->rules->service, &wanted->ports[i]))
-            return true;
-    return new->draft->is_used && wanted->announces && !old->rules->service.announces;
+    return new->draft->is_awaited && !old->rules->service.announces;
 }
 
 /* Whether a host name that the stored unit knows now stands for another service. */
@@ -101,21 +97,6 @@ static bool has_other_credential(const struct project *p, const struct draft *d)
                    name_map_name(credential)))
             return true;
     return false;
-}
-
-static void name_new_neighbours(struct compose *c, const struct compose_unit *old,
-                                const struct compose_unit *new)
-{
-    struct project *p = &c->project;
-    _cleanup_(strlist_done) struct strlist names = {0};
-
-    UNIT_OPTION_FOREACH (option, new->file, XFLEET_SECTION, "Needs")
-        if (!record_has(old->file, "Needs", option->value) && strchr(option->value, ':') != NULL)
-            strlist_add(&names, strchr(option->value, ':') + 1);
-    if (names.count > 0)
-        print_error("Service %s is unchanged, and cannot reach %s until it is renewed: fleetctl apply "
-                    "--regenerate %s",
-                    new->service, project_keep(p, strlist_join(&names, ", ")), c->arguments);
 }
 
 static void take_stored(const struct compose_unit *old, struct compose_unit *new)
@@ -145,17 +126,17 @@ void compose_keep(struct compose *c)
         const struct compose_unit *old = compose_stored(c, new->name);
 
         if (new->is_kept && is_edited &&
-            (lacks_port(old, new) || has_stale_name(old, new) ||
+            (lacks_name(old, new) || has_stale_name(old, new) || reach_is_withdrawn(c, old, new) ||
              !streq(describe_ties(p, old), describe_ties(p, new)))) {
             print_error("Service %s is renewed, because other services change its ports or ties",
                         new->service);
             new->is_kept = false;
         }
-        if (new->is_kept) {
-            name_new_neighbours(c, old, new);
-            take_stored(old, new);
-        } else {
-            add_record(c, new);
-        }
     }
+    reach_explain(c, is_edited);
+    NAME_MAP_FOREACH (struct compose_unit, new, &c->edit.after)
+        if (new->is_kept)
+            take_stored(compose_stored(c, new->name), new);
+        else
+            add_record(c, new);
 }

@@ -25,7 +25,8 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
 
-#define LEVEL_COMPOSE 14
+#define LEVEL_COMPOSE   14
+#define LEVEL_ALL_PORTS 15
 
 /* ---- arguments ---- */
 
@@ -85,6 +86,15 @@ static bool has_credential(struct project *p, const char *name)
     const json_t *stored = compose_stored_credentials(CONTAINER_OF(p, struct compose, project));
 
     return streq(ctl_api_text(ctl_api_find(stored, "name", name), "state"), "set");
+}
+
+/* Without a cluster, the file is judged for a new one. */
+static bool knows_all_ports(struct project *p)
+{
+    _cleanup_(json_decrefp) json_t *level =
+        compose_get(CONTAINER_OF(p, struct compose, project), "level", NULL);
+
+    return level == NULL || ctl_api_number(level, "level") >= LEVEL_ALL_PORTS;
 }
 
 /* Reports the findings of these guards, unless the edit is incomplete. */
@@ -336,6 +346,8 @@ struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cl
                                   .preview = ctl->options.as,
                                   .find_stored = find_stored,
                                   .has_credential = has_credential,
+                                  .knows_all_ports = knows_all_ports,
+                                  .renews_all = ctl->options.regenerate,
                                   .recipes = builds_recipes(ctl),
                                   .skips_builds = ctl->options.no_build};
     c->edit = (struct edit){

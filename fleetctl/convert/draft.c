@@ -27,7 +27,11 @@ void draft_done(void *draft)
     name_set_done(&d->ports);
     name_set_done(&d->guessed_ports);
     name_set_done(&d->targets);
-    name_map_done(&d->links, NULL);
+    name_set_done(&d->links);
+    name_set_done(&d->scoped_names);
+    name_set_done(&d->needed_names);
+    name_set_done(&d->networks);
+    name_set_done(&d->words);
     name_map_done(&d->routes, NULL);
     name_set_done(&d->replaced_ports);
     strbuf_done(&d->mentions);

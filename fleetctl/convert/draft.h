@@ -37,11 +37,15 @@ struct draft {
     /* Only for services. */
     struct name_map environment;    /* Name -> struct variable */
     struct name_set host_names;     /* Other services reach it by these. */
+    struct name_set scoped_names;   /* "NAME SCOPE": who knows each of these (networks.c). */
+    struct name_set needed_names;   /* It reaches other services of the project by these. */
+    struct name_set networks;       /* Their names in Docker. */
     struct name_set ports;          /* It listens on these: "80", "53/udp". */
     struct name_set guessed_ports;  /* Those that only the image's EXPOSE names. */
     struct name_set targets;        /* The paths of its mounts in the container. */
-    struct name_map links;          /* Name of another service -> struct link */
+    struct name_set links;          /* The services in its depends_on and links. */
     struct strbuf mentions;         /* Its variables, commands and files, which may name other services. */
+    struct name_set words;          /* Those of 'mentions' that can be host names, in lower case. */
     size_t direct_size;             /* Bytes at the start of 'mentions' that are from no file. */
     struct name_map routes;         /* A number -> struct route */
     struct name_set replaced_ports; /* Those of 'ports' that --publish takes off the host. */
@@ -57,14 +61,13 @@ struct draft {
     struct strlist given,
         lacking; /* The variables and environment files that this computer has, and lacks. */
     const char *checksum;
-    size_t own_port_count; /* Only other services name the later ones of 'ports'. */
     unsigned need_count;
     bool is_job, has_replicas, is_global, has_data, is_announced;
     bool keeps_data;        /* It writes some of its data. */
     bool has_data_path;     /* Some of its data is at an absolute path. */
     bool has_host_port;     /* It publishes a fixed port of its host. */
     bool is_offline;        /* Its routes are not published. */
-    bool is_used;           /* Another service names it. */
+    bool is_awaited;        /* Another service waits for it by its service name. */
     bool is_server;         /* Its image is a well-known database or the like. */
     bool has_other_network; /* network_mode is host or none. */
 };

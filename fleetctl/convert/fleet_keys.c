@@ -28,14 +28,20 @@ void fleet_keys_check(struct draft *d)
     }
 }
 
-/* The service that a word names: "db", "shop-db" or "shop-db.service". In a preview, the original's name
- * means the preview's service. NULL: it is none of this project. */
-static struct draft *find_service(struct project *p, const char *word)
+/* Whether a word names the service: "db", "shop-db" or "shop-db.service". In a preview, the original's name
+ * means the preview's service. */
+static bool is_named(struct project *p, const struct draft *d, const char *word)
 {
     const char *stem = project_strip(p, "", project_strip(p, "", word, ".container"), ".service");
 
+    return streq(word, d->node->key) || streq(project_prefixed(p, stem), d->name);
+}
+
+/* NULL: the word names no service of this project. */
+static struct draft *find_service(struct project *p, const char *word)
+{
     NAME_MAP_FOREACH (struct draft, d, &p->services)
-        if (streq(word, d->node->key) || streq(project_prefixed(p, stem), d->name))
+        if (is_named(p, d, word))
             return d;
     return NULL;
 }
@@ -70,6 +76,28 @@ void fleet_keys_tie(struct draft *d)
     }
 }
 
+bool fleet_keys_need(const struct draft *d, const struct draft *other)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    list_words(d->project, draft_fleet_key(d, "Needs"), &words);
+    for (size_t i = 0; i < words.count; i++) {
+        *strchrnul(words.items[i], ':') = '\0';
+        if (is_named(d->project, other, words.items[i] + (words.items[i][0] == '-')))
+            return true;
+    }
+    return false;
+}
+
+unsigned fleet_keys_count_needs(const struct draft *d)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    list_words(d->project, draft_fleet_key(d, "Needs"), &words);
+    list_words(d->project, draft_fleet_key(d, "WaitsFor"), &words);
+    return (unsigned)words.count;
+}
+
 /* Also removes the comments that offer the option. */
 static void remove_lines(struct draft *d, const char *option)
 {
@@ -94,6 +122,8 @@ static void add_names(struct draft *d, struct node *key)
 
         if (streq(key->key, "ServiceAlias"))
             name = project_prefixed(p, name);
+        else if (other != NULL && streq(key->key, "WaitsFor"))
+            name = other->name;
         else if (other != NULL)
             name = project_text(p, "%s%s%s", other->name,
                                 streq(key->key, "Needs") || !other->has_replicas ? "" : "@*",
@@ -129,8 +159,9 @@ void fleet_keys_write(struct draft *d)
         if (matches_any(key->key, "MachineOf Replicas") ||
             (streq(key->key, "Publish") && (!announces || d->is_offline)))
             continue;
-        if (!streq(key->key, "Needs"))
+        if (!matches_any(key->key, "Needs WaitsFor"))
             remove_lines(d, key->key);
-        (matches_any(key->key, "Needs ServiceAlias Conflicts Replaces") ? add_names : add_values)(d, key);
+        (matches_any(key->key, "Needs WaitsFor ServiceAlias Conflicts Replaces") ? add_names
+                                                                                 : add_values)(d, key);
     }
 }

@@ -12,3 +12,9 @@ void fleet_keys_tie(struct draft *d);
 
 /* Replaces the converter's lines. Needs and MachineOf add to them, because the application needs those. */
 void fleet_keys_write(struct draft *d);
+
+/* Whether the Needs of the service's x-fleet names the other service. */
+bool fleet_keys_need(const struct draft *d, const struct draft *other);
+
+/* The number of services and jobs that its x-fleet adds to the unit's. */
+unsigned fleet_keys_count_needs(const struct draft *d);

@@ -419,3 +419,13 @@ const char *image_add(struct draft *d)
     draft_add_text(d, d->node->at, "Image", image);
     return image;
 }
+
+bool image_is_server(const struct draft *d)
+{
+    return matches_any(
+        draft_image_name(d),
+        "clickhouse-server dragonfly eclipse-mosquitto elasticsearch immich-machine-learning "
+        "influxdb keydb mariadb meilisearch memcached minio mongo mongodb mysql mysql-server nats "
+        "ollama opensearch percona pgautoupgrade pgvecto-rs pgvector postgis postgres postgresql "
+        "prometheus rabbitmq redis redis-stack-server redismod timescaledb valkey zookeeper");
+}

@@ -3,53 +3,17 @@
 
 #include "fleetctl/convert/links.h"
 
-#include <ctype.h>
-
 #include "base/parse.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/fleet_keys.h"
 #include "fleetctl/convert/image.h"
 #include "fleetctl/convert/networks.h"
-#include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/outside_hosts.h"
 #include "fleetctl/convert/restriction.h"
 #include "fleetctl/convert/route.h"
-#include "fleetctl/convert/variables.h"
 #include "units/file.h"
 #include "units/service.h"
 #include "units/xfleet.h"
-
-#define HOST_CHARACTERS WORD_CHARACTERS ".-"
-
-struct link {
-    bool waits; /* depends_on or links */
-};
-
-static const struct {
-    const char *names; /* Of images and of URL schemes, between blanks. */
-    const char *port;
-    const char *variable; /* The server has it, whatever its image is called. */
-} servers[] = {
-    {" postgres postgresql postgis pgvector pgvecto-rs timescaledb pgautoupgrade ", "5432",
-     "POSTGRES_PASSWORD"},
-    {" mysql mysql-server mariadb percona ", "3306", "MYSQL_ROOT_PASSWORD"},
-    {" redis valkey keydb dragonfly redis-stack-server redismod ", "6379", NULL},
-    {" mongo mongodb ", "27017", "MONGO_INITDB_ROOT_PASSWORD"},
-    {" memcached ", "11211", NULL},
-    {" rabbitmq amqp ", "5672", NULL},
-    {" elasticsearch opensearch ", "9200", NULL},
-    {" clickhouse-server ", "8123", NULL},
-    {" clickhouse-server minio ", "9000", NULL},
-    {" influxdb ", "8086", NULL},
-    {" prometheus ", "9090", NULL},
-    {" meilisearch ", "7700", NULL},
-    {" eclipse-mosquitto mqtt ", "1883", NULL},
-    {" immich-machine-learning ", "3003", NULL},
-    {" ollama ", "11434", NULL},
-    {" nats ", "4222", NULL},
-    {" zookeeper ", "2181", NULL},
-    {" http ws ", "80", NULL},
-    {" https wss ", "443", NULL},
-};
 
 /* ---- ports ---- */
 
@@ -89,17 +53,6 @@ static uint64_t add_range(struct draft *d, const char *text, bool is_guess)
 static uint64_t add_ports(struct draft *d, const char *text)
 {
     return add_range(d, text, false);
-}
-
-static bool add_known_ports(struct draft *d, const char *name, size_t size)
-{
-    _cleanup_(freep) char *word = xasprintf(" %.*s ", (int)size, name);
-    bool is_known = false;
-
-    for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
-        if (strstr(servers[i].names, word) != NULL)
-            is_known = add_ports(d, servers[i].port) > 0;
-    return is_known;
 }
 
 /* Cuts the text at its last colon, and returns the part behind it. Without a colon, that is all of it. */
@@ -248,10 +201,11 @@ static void add_announced(struct draft *d, const char *value, bool is_guess)
 void links_read_ports(struct draft *d)
 {
     struct project *p = d->project;
-    const char *name = draft_image_name(d), *port;
+    const char *port;
     _cleanup_(strlist_done) struct strlist exposed = {0};
     json_t *unused;
 
+    d->is_server = image_is_server(d);
     NODE_FOREACH (item, draft_fleet_key(d, "Announce"))
         add_announced(d, node_text(p, item), false);
     NODE_FOREACH (item, node_get(p, d->node, "expose"))
@@ -259,7 +213,6 @@ void links_read_ports(struct draft *d)
     NODE_FOREACH (item, node_get(p, d->node, "ports"))
         add_ports(d, cut_last(p, project_lower(p, short_port(p, item))));
     /* The first port is the main one, so those of the image come last. */
-    d->is_server = add_known_ports(d, name, strlen(name));
     json_object_foreach (json_object_get(json_object_get(d->container, "Config"), "ExposedPorts"), port,
                          unused)
         add_range(d, port, true);
@@ -280,23 +233,6 @@ void links_read_ports(struct draft *d)
 
 /* ---- declared names and dependencies ---- */
 
-static void add_host_name(struct draft *d, const char *name)
-{
-    /* DNS cannot resolve a longer label under Docker either. */
-    if (name[0] != '\0' && name[strspn(name, HOST_CHARACTERS)] == '\0' &&
-        strcspn(name, ".") <= SERVICE_NAME_MAX)
-        name_set_add(&d->host_names, project_lower(d->project, name));
-    if (name_set_count(&d->host_names) > NEEDED_SERVICES_MAX)
-        project_fail(d->project, d->node->at, "the service has more names than the limit of %d",
-                     NEEDED_SERVICES_MAX);
-}
-
-static struct link *link_to(struct draft *d, struct draft *other)
-{
-    other->is_used = true;
-    return NAME_MAP_ENSURE(&d->links, name_map_name(other), struct link);
-}
-
 /* 'item' is "SERVICE", "SERVICE:ALIAS", or an entry of a map with a condition. */
 static void read_dependency(struct draft *d, struct node *item, bool is_entry)
 {
@@ -312,8 +248,8 @@ static void read_dependency(struct draft *d, struct node *item, bool is_entry)
                          d->node->key, name);
         return;
     }
-    link_to(d, other)->waits = true;
-    add_host_name(other, alias ?: "");
+    name_set_add(&d->links, name);
+    networks_add_link_name(other, d, alias ?: "");
     if (streq(condition, "service_completed_successfully"))
         other->is_job = true;
     else if (!streq(condition, "service_healthy") && !streq(condition, "service_started") &&
@@ -333,20 +269,7 @@ void links_read(struct draft *d)
 {
     struct project *p = d->project;
     struct node *dependencies = node_get(p, d->node, "depends_on");
-    _cleanup_(strlist_done) struct strlist known = {0};
-    const char *joined;
-    json_t *unused;
 
-    add_host_name(d, d->node->key);
-    add_host_name(d, node_get_text(p, d->node, "container_name"));
-    add_host_name(d, node_get_text(p, d->node, "hostname"));
-    NODE_FOREACH (network, node_get(p, d->node, "networks"))
-        NODE_FOREACH (alias, node_child(network, "aliases"))
-            add_host_name(d, node_text(p, alias));
-    json_object_foreach (docker_networks(d->container), joined, unused)
-        docker_list_names(d->container, joined, &known);
-    for (size_t i = 0; i < known.count && !d->has_replicas; i++)
-        add_host_name(d, known.items[i]);
     networks_read(d);
     NODE_FOREACH (item, dependencies)
         read_dependency(d, item, dependencies->kind == NODE_MAP);
@@ -356,180 +279,80 @@ void links_read(struct draft *d)
 
 static bool waits_for(const struct draft *d, const char *name, struct name_set *seen)
 {
-    NAME_MAP_FOREACH (struct link, link, &d->links) {
-        const char *next = name_map_name(link);
-
-        if (link->waits && name_set_add(seen, next) &&
-            (streq(next, name) || waits_for(name_map_get(&d->project->services, next), name, seen)))
+    NAME_SET_FOREACH (next, &d->links)
+        if (name_set_add(seen, next->name) &&
+            (streq(next->name, name) ||
+             waits_for(name_map_get(&d->project->services, next->name), name, seen)))
             return true;
-    }
     return false;
 }
 
-/* ---- inferred links ---- */
-
-/* Compose also gives each container a name such as shop-db-1. */
-static bool has_name(struct draft *d, const char *name)
+/* Collects the words of the service's texts that can be host names. */
+static void read_words(struct draft *d)
 {
-    struct project *p = d->project;
+    const char *text = project_lower(d->project, d->mentions.text ?: "");
 
-    if (str_has_prefix(name, p->docker_name) && str_has_suffix(name, "1") &&
-        matches_any(name, project_text(p, "%s[-_]%s[-_]1", p->docker_name, project_lower(p, d->node->key))))
-        add_host_name(d, name);
-    return name_set_has(&d->host_names, name);
-}
+    for (const char *c = text; *(c += strcspn(c, HOST_CHARACTERS)) != '\0'; c += strspn(c, HOST_CHARACTERS)) {
+        _cleanup_(freep) char *word = xstrndup(c, strspn(c, HOST_CHARACTERS));
 
-/* Records that 'd' connects to a host. Returns the other service of that name, or NULL. 'at' is the place of
- * a text that surely is a host; NULL: it may be something else. */
-static struct draft *use_host(struct draft *d, const char *text, size_t size, const struct position *at)
-{
-    struct project *p = d->project;
-    const char *name = project_lower(p, project_keep(p, xstrndup(text, size)));
-
-    if (has_name(d, name)) {
-        d->host_name = d->host_name ?: name;
-        return NULL;
-    }
-    NAME_MAP_FOREACH (struct draft, other, &p->services)
-        if (has_name(other, name)) {
-            link_to(d, other);
-            return other;
-        }
-    if (at != NULL)
-        networks_need(d, *at, name);
-    return NULL;
-}
-
-/* Whether the word from 'c' to 'end' is the whole host in the URL that begins at 'scheme'. */
-static bool is_host_of(const char *scheme, const char *c, const char *end)
-{
-    enum { AUTHORITY_MAX = 512 };
-    static const char *const without_host[] = {"file:", "unix:", "sqlite", "s3:", "gs:"};
-
-    for (size_t i = 0; i < ARRAY_SIZE(without_host); i++)
-        if (str_has_prefix(scheme, without_host[i]))
-            return false;
-    return scheme[0] != '\0' && c - scheme < AUTHORITY_MAX && scheme + strcspn(scheme, " \n") > c &&
-           strchr(":/?\"'; \r\n", *end) != NULL;
-}
-
-static bool is_behind(const char *c, const char *word)
-{
-    return strncasecmp(c - strlen(word), word, strlen(word)) == 0;
-}
-
-/* Whether the word from 'c' to 'end' surely is a host, although it is in no URL. Tags and user ids have
- * smaller numbers than most ports. Files also have text such as "timeout:5000". */
-static bool is_bare_host(const char *c, const char *end, bool is_in_file)
-{
-    enum { HTTP = 80, HTTPS = 443, UNPRIVILEGED = 1024 };
-    const char *rest = end + 1;
-    uint64_t port;
-
-    if (!is_in_file && (is_behind(c, "host=") || is_behind(c, "server=")))
-        return !str_has_prefix(end, ":/");
-    if (*end != ':' || parse_uint64_prefix(&rest, 1, UINT16_MAX, &port) < 0 ||
-        (port != HTTP && port != HTTPS && port < UNPRIVILEGED) || strchr(" \r\n,;)/\"'", *rest) == NULL)
-        return false;
-    if (!is_in_file)
-        return strchr(" \n,;=(@\"'", c[-1]) != NULL;
-    return (strchr("\"'", c[-1]) != NULL && *rest == c[-1]) || is_behind(c, "server ") ||
-           is_behind(c, "_pass ") || is_behind(c, "_proxy ");
-}
-
-/* Finds HOST:PORT, SCHEME://[USER@]HOST, "-h HOST", "host=HOST" and "Server=HOST". */
-static void find_addresses(struct draft *d)
-{
-    enum { MARGIN = 8 }; /* Blanks that let the loop look back. */
-    const char *text = project_text(d->project, "%*s%s", MARGIN, "", d->mentions.text ?: ""), *scheme = "";
-
-    for (const char *c = text, *end; *(c += strcspn(c, HOST_CHARACTERS)) != '\0'; c = end) {
-        const size_t size = strspn(c, HOST_CHARACTERS),
-                     digits = c[size] == ':' ? strspn(c + size + 1, DIGITS) : 0;
-        const bool is_in_url = c[-1] == '@' || str_has_prefix(c - 3, "://");
-        const bool is_sure = (is_in_url && is_host_of(scheme, c, c + size)) ||
-                             (is_bare_host(c, c + size, c >= text + MARGIN + d->direct_size) &&
-                              password_at(d->project, text, c) == 0);
-        struct draft *other = NULL;
-
-        end = c + size;
-        if (str_has_prefix(end, "://"))
-            scheme = c;
-        else if (c[-1] == '/' && end[strcspn(end, "@/ \n")] == '@')
-            continue; /* A user's name. */
-        else if (digits > 0 || is_in_url || is_sure || str_has_prefix(c - 3, "-h ") || is_behind(c, "host="))
-            other = use_host(d, c, size, is_sure ? &d->node->at : NULL);
-        if (other != NULL && digits > 0)
-            add_ports(other, project_text(d->project, "%.*s%s", (int)digits, end + 1,
-                                          is_in_url && str_has_prefix(scheme, "udp:") ? "/udp" : ""));
-        else if (other != NULL && is_in_url)
-            add_known_ports(other, scheme, strcspn(scheme, ":"));
+        name_set_add(&d->words, word);
     }
 }
 
-/* Finds DB_HOST=db, with the port in DB_PORT. */
-static void find_host_variables(struct draft *d)
+static bool mentions(const struct draft *d, const struct draft *other)
 {
-    static const char *const words[] = {"HOST", "host", "SERVER", "ADDR", "ENDPOINT", "URL"};
-
-    NAME_MAP_FOREACH (struct variable, variable, &d->environment)
-        for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
-            const char *name = name_map_name(variable), *word = strstr(name, words[i]);
-            const size_t size = strcspn(variable->value, ":");
-            const bool is_host =
-                matches_any(name, "*HOST *_HOSTNAME *_HOSTS *_SERVER *_ADDR *_ADDRESS *host") &&
-                !matches_any(name, "HOST VIRTUAL_* LETSENCRYPT_* *ALLOWED* *BIND* *LISTEN*") &&
-                !str_has_prefix(variable->value + size, ":/");
-            struct draft *other =
-                word != NULL ? use_host(d, variable->value, size, is_host ? &variable->at : NULL) : NULL;
-            const struct variable *port;
-
-            if (other == NULL)
-                continue;
-            port = name_map_get(&d->environment, project_text(d->project, "%.*s%s", (int)(word - name), name,
-                                                              *word == 'h' ? "port" : "PORT"));
-            if (port != NULL)
-                add_ports(other, port->value);
-        }
+    NAME_SET_FOREACH (name, &other->host_names)
+        if (name_set_has(&d->words, name->name))
+            return true;
+    return false;
 }
 
-/* Finds "ping db" and "wait-for db". Only a service without a known port needs that link. */
-static void find_bare_names(struct draft *d)
+/* ---- stored units ---- */
+
+static bool is_stored_with(const struct draft *d, const char *section, const char *option, const char *value)
 {
-    static const char *const keys[] = {"entrypoint", "command"};
-
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        NODE_FOREACH (word, node_get(d->project, d->node, keys[i]))
-            for (const char *c = node_text(d->project, word); *(c += strspn(c, " \n")) != '\0';
-                 c += strcspn(c, " \n")) {
-                _cleanup_(freep) char *name = xstrndup(c, strcspn(c, " \n;"));
-                struct draft *other = name_map_get(&d->project->services, name);
-
-                if (other != NULL && other != d && name_set_count(&other->ports) == 0 &&
-                    !other->has_replicas && !d->is_global)
-                    link_to(d, other);
-            }
+    if (d->stored != NULL)
+        UNIT_OPTION_FOREACH (line, d->stored, section, option)
+            if (value == NULL || streq(line->value, value))
+                return true;
+    return false;
 }
 
-static void find_server_ports(struct draft *d)
-{
-    if ((!d->is_used && networks_shared(d) == NULL) || name_set_count(&d->ports) > 0 ||
-        name_map_count(&d->links) > 0)
-        return;
-    add_known_ports(d, d->node->key, strlen(d->node->key));
-    for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
-        if (servers[i].variable != NULL && name_map_get(&d->environment, servers[i].variable) != NULL)
-            add_ports(d, servers[i].port);
-    if (strstr(d->mentions.text ?: "", "pg_isready") != NULL)
-        add_known_ports(d, "postgres", strlen("postgres"));
-}
-
-/* Docker, or a secret that this computer lacks, may have named the ports. */
+/* Docker, or an earlier version of fleetctl, may have found ports that the file does not name. AllPorts=
+ * replaces them only for TCP. */
 static void keep_stored_ports(struct draft *d)
 {
-    if (d->stored != NULL && name_set_count(&d->ports) == 0)
-        UNIT_OPTION_FOREACH (option, d->stored, XFLEET_SECTION, "Announce")
+    const bool keeps_all = name_set_count(&d->ports) == 0 || !d->project->has_all_ports,
+               is_earlier = !is_stored_with(d, XFLEET_SECTION, "AllPorts", NULL);
+
+    if (d->stored == NULL || draft_fleet_key(d, "Announce") != NULL)
+        return;
+    UNIT_OPTION_FOREACH (option, d->stored, XFLEET_SECTION, "Announce") {
+        const char *port = cut_last(d->project, project_text(d->project, "%s", option->value));
+
+        if (keeps_all || (str_has_suffix(port, "/udp") &&
+                          (is_earlier || is_stored_with(d, XFLEET_SECTION, "OptionalPorts", port))))
             add_announced(d, option->value, true);
+    }
+}
+
+static const char *stored_anchor(const struct draft *d)
+{
+    return unit_file_get(d->stored, XFLEET_SECTION, "MachineOf")
+               ?: project_text(d->project, "%s.service", d->name);
+}
+
+/* Whether the stored units reach each other in a Podman network. A change of one service must not restart the
+ * other, so that stays until all are renewed. */
+static bool stays_in_local_network(const struct draft *d, const struct draft *other)
+{
+    struct project *p = d->project;
+
+    if (p->renews_all || name_set_count(&other->ports) > 0 ||
+        !is_stored_with(other, "Container", "NetworkAlias", NULL) ||
+        !is_stored_with(d, "Container", "Network", project_text(p, "%s.network", p->name)))
+        return false;
+    return other->is_global || streq(stored_anchor(d), stored_anchor(other));
 }
 
 /* ---- lines ---- */
@@ -576,27 +399,35 @@ static bool fit_name(struct draft *d, bool is_routed)
     return false;
 }
 
-/* Also if no line names the service: many programs get an address on their settings page. */
+static bool may_have_all_ports(const struct draft *d)
+{
+    const struct node *key = draft_fleet_key(d, "AllPorts");
+
+    return d->project->has_all_ports && (key == NULL || xfleet_is_true(node_text(d->project, key)));
+}
+
 static void announce(struct draft *d)
 {
     struct project *p = d->project;
     const bool is_routed = name_map_count(&d->routes) > 0,
                is_offered = !d->has_other_network &&
-                            (p->is_direct || name_map_count(&p->services) > 1 || networks_shared(d) != NULL);
+                            (p->is_direct || name_map_count(&p->services) > 1 || networks_shared(d) != NULL),
+               has_all_ports = is_offered && may_have_all_ports(d),
+               has_ports = (is_offered || is_routed) && name_set_count(&d->ports) > 0;
     unsigned count = 0;
 
-    if ((!is_offered && !is_routed) || name_set_count(&d->ports) == 0 || d->is_job || !fit_name(d, is_routed))
+    if ((!has_ports && !has_all_ports) || d->is_job || !fit_name(d, is_routed))
         return;
     NAME_SET_FOREACH (port, &d->ports)
-        if (++count > ANNOUNCED_PORTS_MAX)
-            draft_note(d, NOTE_WARNING, d->node->at,
-                       "other services reach only the first %d ports of %s: check `Announce=`",
-                       ANNOUNCED_PORTS_MAX, d->node->key);
-        else
+        if (++count <= ANNOUNCED_PORTS_MAX)
             draft_add(d, d->node->at, IN_FLEET, "Announce",
                       count == 1
                           ? port->name
                           : project_text(p, "%s:%s:%s", d->name, links_port_name(d, port->name), port->name));
+        else if (!has_all_ports || str_has_suffix(port->name, "/udp"))
+            draft_note(d, NOTE_WARNING, d->node->at,
+                       "other services reach only the first %d ports of %s: check `Announce=`",
+                       ANNOUNCED_PORTS_MAX, d->node->key);
     NAME_SET_FOREACH (port, &d->guessed_ports)
         if (count <= ANNOUNCED_PORTS_MAX)
             draft_add(d, d->node->at, IN_FLEET, "OptionalPorts", port->name);
@@ -604,8 +435,10 @@ static void announce(struct draft *d)
     d->is_announced = !d->has_other_network;
     if (!d->is_announced)
         return;
-    /* So the databases of two applications fit on one machine. */
-    draft_add(d, d->node->at, IN_FLEET, "DynamicPort", "yes");
+    if (has_ports) /* So the databases of two applications fit on one machine. */
+        draft_add(d, d->node->at, IN_FLEET, "DynamicPort", "yes");
+    if (has_all_ports)
+        draft_add(d, d->node->at, IN_FLEET, "AllPorts", "yes");
     networks_announce(d);
 }
 
@@ -632,8 +465,9 @@ static void add_own_name(struct draft *d, const char *name, const char *address)
     draft_add_word(d, d->node->at, "PodmanArgs", project_text(d->project, "--add-host=%s:%s", name, address));
 }
 
-/* Under Compose, a container resolves all its own names. One of them has its address, because programs listen
- * there. Podman gives that address only to the host name, so beside a kept one, 0.0.0.0 stands in for it. */
+/* Under Compose, a container resolves all its own names. A program may listen at one of them, but Podman
+ * gives the container's address only to the host name. So 0.0.0.0 stands in for it if the service uses the
+ * name. */
 static void add_own_names(struct draft *d)
 {
     const bool has_hosts_name = d->has_other_network || node_child(d->node, "uts") != NULL;
@@ -648,15 +482,20 @@ static void add_own_names(struct draft *d)
                    "HostName= is that of Docker's container, because the data may depend on it");
     if (kept != NULL && d->has_other_network)
         add_own_name(d, kept, "127.0.0.1");
-    NAME_SET_FOREACH (name, &d->host_names)
+    NAME_SET_FOREACH (name, &d->host_names) {
+        const bool is_used =
+            strcasecmp(d->host_name ?: "", name->name) == 0 || name_set_has(&d->words, name->name);
+
         if (!has_hosts_name && strcasecmp(kept ?: d->host_name ?: "", name->name) != 0)
-            add_own_name(d, name->name,
-                         strcasecmp(d->host_name ?: "", name->name) == 0 ? "0.0.0.0" : "127.0.0.1");
+            add_own_name(d, name->name, is_used ? "0.0.0.0" : "127.0.0.1");
+    }
 }
 
-static void connect_locally(struct draft *d, struct draft *other, bool waits)
+/* For a service without a service address. It shares a machine and a Podman network with its clients. */
+static void connect_locally(struct draft *d, struct draft *other, bool is_reached)
 {
     struct project *p = d->project;
+    const bool waits = name_set_has(&d->links, other->node->key);
     const char *network = project_text(p, "%s.network", p->name),
                *unit = project_text(p, "%s.service", other->name);
     const struct position at = other->node->at;
@@ -669,7 +508,7 @@ static void connect_locally(struct draft *d, struct draft *other, bool waits)
         draft_add(d, at, IN_UNIT, "Wants", unit);
         draft_add(d, at, IN_UNIT, "After", unit);
     }
-    if (d->has_other_network || other->has_other_network)
+    if (d->has_other_network || other->has_other_network || !is_reached)
         return;
     draft_note(other, NOTE_COMMENT, at,
                "the port of %s is unknown, so its clients run on its machine: to avoid that, add "
@@ -698,29 +537,108 @@ static bool meets_on_host(const struct draft *d, const struct draft *other)
     return sees_host(d) && is_on_host && !d->has_replicas && !other->has_replicas;
 }
 
-static void connect_pair(struct draft *d, struct draft *other)
+/* Needs= has a limit, so the likeliest servers come first. */
+enum rank { RANK_DEPENDENCY, RANK_MENTIONED, RANK_WITH_PORTS, RANK_REST };
+
+static enum rank rank_of(const struct draft *d, const struct draft *other)
+{
+    if (name_set_has(&d->links, other->node->key))
+        return RANK_DEPENDENCY;
+    if (mentions(d, other) || fleet_keys_need(d, other))
+        return RANK_MENTIONED;
+    return name_set_count(&other->ports) > 0 || other->is_server ? RANK_WITH_PORTS : RANK_REST;
+}
+
+/* One warning stands for all services that are unlikely to be servers. */
+static void note_too_many(struct draft *d, enum rank rank)
 {
     struct project *p = d->project;
-    const struct link *link = name_map_get(&d->links, name_map_name(other));
-    const bool waits = link != NULL && link->waits;
+    _cleanup_(draft_done) struct draft top = {.project = p};
+
+    if (rank == RANK_REST)
+        draft_note(&top, NOTE_WARNING, (struct position){p->file_name, 0},
+                   "a service resolves only %d names, so some do not know all services without ports: to "
+                   "make sure of one, name it in depends_on",
+                   NEEDED_SERVICES_MAX);
+    else
+        draft_note(d, NOTE_WARNING, d->node->at,
+                   "%s resolves only %d names of other services: check `Needs=`", d->node->key,
+                   NEEDED_SERVICES_MAX);
+}
+
+/* Returns whether 'd' has got a name for 'other'. Only a dependency is waited for, so mutual reach makes no
+ * cycle. */
+static bool add_needs(struct draft *d, struct draft *other, enum rank rank)
+{
+    struct project *p = d->project;
+    const char *service = project_text(p, "%s%s", rank == RANK_DEPENDENCY ? "" : "-", other->name);
+    bool has_any = false;
+
+    NAME_SET_FOREACH (name, &other->host_names) {
+        if (name_set_has(&d->host_names, name->name) || !networks_resolves(d, other, name->name))
+            continue;
+        if (rank != RANK_DEPENDENCY && d->need_count >= NEEDED_SERVICES_MAX) {
+            note_too_many(d, rank);
+        } else if (!name_set_add(&d->needed_names, name->name)) {
+            draft_note(d, NOTE_WARNING, d->node->at,
+                       "several services have the name %s, and %s reaches only one of them by it: use a "
+                       "service's own name",
+                       name->name, d->node->key);
+        } else {
+            networks_add_need(d, service, name->name);
+            has_any = true;
+        }
+    }
+    return has_any;
+}
+
+/* An older cluster cannot order two units without a way between them. */
+static void add_order(struct draft *d, const struct draft *other)
+{
+    draft_add(d, d->node->at, IN_FLEET, d->project->has_all_ports ? "WaitsFor" : "Needs", other->name);
+    d->need_count++;
+}
+
+/* The stored units tell whether an earlier version has taken a word for a host. */
+static bool may_connect(const struct draft *d, const struct draft *other, enum rank rank)
+{
+    if (rank == RANK_DEPENDENCY)
+        return true;
+    return rank == RANK_MENTIONED && (d->stored == NULL || other->stored == NULL || d->project->renews_all) &&
+           !other->has_replicas && !d->is_global;
+}
+
+static void connect_pair(struct draft *d, struct draft *other, enum rank rank)
+{
+    const bool waits = rank == RANK_DEPENDENCY,
+               is_reached = !d->has_other_network && !other->has_other_network && networks_connect(d, other);
 
     if (meets_on_host(d, other))
         draft_colocate(other, d);
     if (other->is_job) {
         if (waits)
-            draft_add(d, d->node->at, IN_FLEET, "Needs", project_text(p, "%s.service", other->name));
-    } else if (link != NULL && (!other->is_announced || d->has_other_network)) {
-        connect_locally(d, other, waits);
-    } else if (other->is_announced && !d->has_other_network && (link != NULL || !d->is_server)) {
-        /* Also without a link, because an image may have the name built in. */
-        NAME_SET_FOREACH (name, &other->host_names)
-            if (link == NULL && d->need_count >= NEEDED_SERVICES_MAX)
-                draft_note(d, NOTE_WARNING, d->node->at,
-                           "%s resolves only %d names of other services: check `Needs=`", d->node->key,
-                           NEEDED_SERVICES_MAX);
-            else if (!name_set_has(&d->host_names, name->name))
-                networks_add_need(d, project_text(p, "%s%s", waits ? "" : "-", other->name), name->name);
+            draft_add(d, d->node->at, IN_FLEET, "Needs", project_text(d->project, "%s.service", other->name));
+        d->need_count += waits;
+    } else if (stays_in_local_network(d, other)) {
+        connect_locally(d, other, true);
+    } else if (!other->is_announced || d->has_other_network) {
+        if (is_reached ? may_connect(d, other, rank) : waits)
+            connect_locally(d, other, is_reached);
+    } else {
+        const bool has_need = is_reached && add_needs(d, other, rank);
+
+        if (waits && !has_need)
+            add_order(d, other);
+        other->is_awaited |= waits;
     }
+}
+
+static void connect_all(struct project *p, enum rank rank)
+{
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        NAME_MAP_FOREACH (struct draft, other, &p->services)
+            if (other != d && p->error == NULL && rank_of(d, other) == rank)
+                connect_pair(d, other, rank);
 }
 
 static void place(struct draft *d)
@@ -755,39 +673,27 @@ static void keep_on_host(struct draft *d)
                d->node->key, d->has_host_port ? "ports" : "network", anchor->name);
 }
 
-/* A worker has no clients. It is known by its name, or shares its image with the service that has a port. */
+/* For a new service in an older cluster. */
 static void note_unreachable(struct draft *d)
 {
     struct project *p = d->project;
-    const char *image = node_get_text(p, d->node, "image");
-    bool has_client = networks_shared(d) != NULL,
-         is_worker = matches_any(d->node->key,
-                                 "*worker* *cron* *sidekiq* *celery* *beat *backup* *scheduler* *queue*");
 
-    if (d->has_other_network || d->is_job || name_set_count(&d->ports) > 0)
+    if (p->has_all_ports || d->stored != NULL || d->is_announced || d->is_job || d->has_other_network)
         return;
-    NAME_MAP_FOREACH (struct draft, other, &p->services) {
-        if (other == d)
-            continue;
-        has_client |= !other->is_server && !other->is_job &&
-                      name_map_get(&other->links, d->node->key) == NULL &&
-                      (!d->is_used || name_map_get(&d->links, other->node->key) == NULL);
-        is_worker |= other->is_announced && image[0] != '\0' && name_map_count(&d->links) > 0 &&
-                     streq(node_get_text(p, other->node, "image"), image) &&
-                     node_child(d->node, "command") != NULL;
-    }
-    if (has_client)
-        draft_note(d, is_worker ? NOTE_COMMENT : NOTE_WARNING, d->node->at,
-                   "no other service can reach %s%s, because it names no port: if one must, add "
-                   "expose" AND_CONVERT_AGAIN,
-                   d->node->key, d->is_used ? " but those that name it" : "");
+    if (name_map_count(&p->services) > 1 || networks_shared(d) != NULL)
+        draft_note(d, NOTE_WARNING, d->node->at,
+                   "%s names no port, so only services that name it reach it: if others must, add expose, or "
+                   "upgrade all machines to fleet 3.3.0",
+                   d->node->key);
 }
 
 void links_connect(struct project *p)
 {
+    p->has_all_ports = p->knows_all_ports == NULL || p->knows_all_ports(p);
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
-        d->own_port_count = name_set_count(&d->ports);
         fleet_keys_tie(d);
+        read_words(d);
+        d->need_count = fleet_keys_count_needs(d);
     }
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
         _cleanup_(name_set_done) struct name_set seen = {0};
@@ -797,26 +703,22 @@ void links_connect(struct project *p)
                          d->node->key);
         if (node_get_text(p, d->node, "hostname")[0] != '\0')
             d->host_name = node_get_text(p, d->node, "hostname");
-        find_host_variables(d);
-        find_addresses(d);
-        find_bare_names(d);
+        networks_add_container_names(d);
     }
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
+        outside_hosts_need(d);
         add_own_names(d);
-        find_server_ports(d);
         keep_stored_ports(d);
         announce(d);
         expose_on_host(d);
     }
-    for (int is_named = 1; is_named >= 0;
-         is_named--) /* Named services come first, because Needs= has a limit. */
-        NAME_MAP_FOREACH (struct draft, d, &p->services)
-            NAME_MAP_FOREACH (struct draft, other, &p->services)
-                if (other != d && p->error == NULL &&
-                    (name_map_get(&d->links, other->node->key) != NULL) == is_named)
-                    connect_pair(d, other);
-    NAME_MAP_FOREACH (struct draft, d, &p->services) {
+    connect_all(p, RANK_DEPENDENCY);
+    connect_all(p, RANK_MENTIONED);
+    connect_all(p, RANK_WITH_PORTS);
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
         networks_need_neighbours(d);
+    connect_all(p, RANK_REST);
+    NAME_MAP_FOREACH (struct draft, d, &p->services) {
         place(d);
         keep_on_host(d);
         note_unreachable(d);

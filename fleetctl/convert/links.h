@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How services reach each other. In Compose, each one reaches every port of the others by name. In a cluster,
- * a service must announce its ports, so they are inferred: from "expose" and "ports", from the addresses that
- * other services name, and from well-known images. A service whose port stays unknown shares a machine and a
- * Podman network with its clients. */
+/* How services reach each other. As under Compose, a service reaches every TCP port of the services with
+ * which it shares a network: each gets AllPorts=yes, and a Needs= for the others. Announce= has the ports
+ * that the service itself names, which fleet probes, and UDP. Only depends_on and links order the starts. */
 #pragma once
 
 #include "fleetctl/convert/draft.h"
@@ -10,7 +9,7 @@
 /* Reads the service's names and dependencies, and marks the jobs among these. */
 void links_read(struct draft *d);
 
-/* Finds the ports that the service's own keys and its image give. */
+/* Finds the ports that the service's own keys, its Dockerfile and its container in Docker give. */
 void links_read_ports(struct draft *d);
 
 /* Takes one item of "ports". */
@@ -22,5 +21,5 @@ bool links_ports_differ(const struct draft *d);
 /* The name of one of the service's ports in Announce=; "": it is the first, and has none. */
 const char *links_port_name(const struct draft *d, const char *port);
 
-/* Adds Announce=, Needs= and MachineOf= to all services, after their keys are converted. */
+/* Adds Announce=, AllPorts=, Needs= and MachineOf= to all services, after their keys are converted. */
 void links_connect(struct project *p);

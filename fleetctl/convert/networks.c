@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #include "fleetctl/convert/docker.h"
+#include "fleetctl/convert/fleet_keys.h"
 #include "fleetctl/convert/proxy.h"
 #include "fleetctl/convert/variables.h"
 #include "units/quadlet/values.h"
@@ -35,6 +36,18 @@ static void list_networks(struct draft *d, struct name_map *ret)
         NAME_MAP_ENSURE(ret, "default", struct joined)->definition = node_child(all, "default");
 }
 
+/* The name by which other projects know the network; "": it belongs to this project. */
+static const char *fixed_name(struct project *p, const struct joined *network)
+{
+    struct node *external = node_get(p, network->definition, "external");
+    const char *name = node_get_text(
+        p, external != NULL && external->kind == NODE_MAP ? external : network->definition, "name");
+
+    if (name[0] == '\0' && external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)))
+        return name_map_name(network);
+    return name;
+}
+
 /* One project defines a network with a fixed name, and the others call it external. */
 static void list_shared(struct draft *d, struct strlist *ret)
 {
@@ -47,12 +60,8 @@ static void list_shared(struct draft *d, struct strlist *ret)
         strlist_add(ret, project_label(p, mode));
     list_networks(d, &networks);
     NAME_MAP_FOREACH (struct joined, network, &networks) {
-        struct node *external = node_get(p, network->definition, "external");
-        const char *name = node_get_text(
-            p, external != NULL && external->kind == NODE_MAP ? external : network->definition, "name");
+        const char *name = fixed_name(p, network);
 
-        if (name[0] == '\0' && external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)))
-            name = name_map_name(network);
         if (name[0] != '\0' && ret->count < NETWORKS_MAX)
             strlist_add(ret, project_label(p, name));
     }
@@ -93,6 +102,130 @@ static void read_neighbours(struct draft *d, const char *network)
                    network, project_keep(p, strlist_join(&running, ", ")));
 }
 
+/* ---- names within the project ---- */
+
+#define EVERYWHERE "*" /* The scope of a name that a service has on all its networks. */
+
+/* 'scope' is EVERYWHERE, one of the service's 'networks', or the result of scope_of_client(). */
+static void add_name(struct draft *d, const char *scope, const char *name)
+{
+    struct project *p = d->project;
+
+    /* DNS cannot resolve a longer label under Docker either. */
+    if (name[0] == '\0' || name[strspn(name, HOST_CHARACTERS)] != '\0' ||
+        strcspn(name, ".") > SERVICE_NAME_MAX)
+        return;
+    name_set_add(&d->host_names, project_lower(p, name));
+    name_set_add(&d->scoped_names, project_text(p, "%s %s", project_lower(p, name), scope));
+    if (name_set_count(&d->host_names) > NEEDED_SERVICES_MAX)
+        project_fail(p, d->node->at, "the service has more names than the limit of %d", NEEDED_SERVICES_MAX);
+}
+
+static bool has_name(const struct draft *d, const char *scope, const char *name)
+{
+    _cleanup_(freep) char *key = xasprintf("%s %s", name, scope);
+
+    return name_set_has(&d->scoped_names, key);
+}
+
+/* The caller owns it. */
+static char *scope_of_client(const struct draft *client)
+{
+    return xasprintf("link %s", client->node->key);
+}
+
+/* Two keys with one fixed name are one network. The result is the network's name in Docker. */
+static const char *join(struct draft *d, const struct joined *network)
+{
+    struct project *p = d->project;
+    const char *fixed = fixed_name(p, network),
+               *name = fixed[0] != '\0' ? fixed
+                                        : project_text(p, "%s_%s", p->docker_name, name_map_name(network));
+
+    name_set_add(&d->networks, name);
+    return name;
+}
+
+/* The service's own name comes first. */
+static void read_names(struct draft *d, const struct name_map *networks)
+{
+    struct project *p = d->project;
+    const char *mode = node_get_text(p, d->node, "network_mode"), *joined;
+    json_t *unused;
+
+    add_name(d, EVERYWHERE, d->node->key);
+    add_name(d, EVERYWHERE, node_get_text(p, d->node, "container_name"));
+    add_name(d, EVERYWHERE, node_get_text(p, d->node, "hostname"));
+    if (mode[0] != '\0')
+        name_set_add(&d->networks, streq(mode, "default") ? "bridge" : mode);
+    NAME_MAP_FOREACH (struct joined, network, networks) {
+        const char *scope = join(d, network);
+
+        NODE_FOREACH (
+            alias, node_child(node_child(node_child(d->node, "networks"), name_map_name(network)), "aliases"))
+            add_name(d, scope, node_text(p, alias));
+    }
+    json_object_foreach (docker_networks(d->container), joined, unused) {
+        _cleanup_(strlist_done) struct strlist known = {0};
+
+        name_set_add(&d->networks, joined);
+        docker_list_names(d->container, joined, &known);
+        for (size_t i = 0; i < known.count && !d->has_replicas; i++)
+            add_name(d, joined, known.items[i]);
+    }
+}
+
+void networks_add_link_name(struct draft *d, const struct draft *client, const char *name)
+{
+    _cleanup_(freep) char *scope = scope_of_client(client);
+
+    add_name(d, scope, name);
+}
+
+void networks_add_container_names(struct draft *d)
+{
+    static const char *const separators[] = {"--", "-_", "_-", "__"};
+    struct project *p = d->project;
+
+    for (size_t i = 0; i < ARRAY_SIZE(separators); i++) {
+        const char *name = project_text(p, "%s%c%s%c1", p->docker_name, separators[i][0],
+                                        project_lower(p, d->node->key), separators[i][1]);
+
+        NAME_MAP_FOREACH (struct draft, client, &p->services)
+            if (name_set_has(&client->words, name))
+                add_name(d, EVERYWHERE, name);
+    }
+}
+
+bool networks_connect(const struct draft *d, const struct draft *other)
+{
+    NAME_SET_FOREACH (network, &d->networks)
+        if (name_set_has(&other->networks, network->name))
+            return true;
+    return fleet_keys_need(d, other);
+}
+
+bool networks_resolves(const struct draft *d, const struct draft *other, const char *name)
+{
+    _cleanup_(freep) char *client = scope_of_client(d);
+
+    NAME_SET_FOREACH (network, &d->networks)
+        if (has_name(other, network->name, name))
+            return true;
+    return has_name(other, EVERYWHERE, name) || has_name(other, client, name);
+}
+
+bool networks_is_own_name(const struct draft *d, const char *name)
+{
+    NAME_MAP_FOREACH (struct draft, own, &d->project->services)
+        if (name_set_has(&own->host_names, name) &&
+            (own == d || (networks_connect(d, own) && networks_resolves(d, own, name))))
+            return true;
+    return false;
+}
+
+/* ---- networks ---- */
+
 void networks_read(struct draft *d)
 {
     static const char *const keys[] = {"ipv4_address", "ipv6_address"};
@@ -105,6 +238,7 @@ void networks_read(struct draft *d)
     json_object_foreach (docker_networks(d->container), name, unused)
         read_neighbours(d, name);
     list_networks(d, &networks);
+    read_names(d, &networks);
     NAME_MAP_FOREACH (struct joined, network, &networks) {
         const struct node *driver = node_get(p, network->definition, "driver");
         struct node *own = node_child(node_child(d->node, "networks"), name_map_name(network));
@@ -128,7 +262,7 @@ void networks_read(struct draft *d)
     if (internal > 0 && internal == name_map_count(&networks))
         draft_note(d, NOTE_WARNING, d->node->at,
                    "internal has no equivalent: %s can reach the internet, and all unrestricted units "
-                   "reach its announced ports",
+                   "reach its ports",
                    d->node->key);
     name_map_done(&networks, NULL);
 }
@@ -186,9 +320,8 @@ static void need_neighbour(struct draft *d, const struct variable *network)
     struct project *p = d->project;
     const char *host = name_map_name(network);
 
-    NAME_MAP_FOREACH (struct draft, own, &p->services)
-        if (name_set_has(&own->host_names, host))
-            return;
+    if (networks_is_own_name(d, host))
+        return;
     if (d->need_count >= NEEDED_SERVICES_MAX)
         draft_note(d, NOTE_WARNING, d->node->at,
                    "%s resolves only %d names of other services: check `Needs=`", d->node->key,

@@ -23,6 +23,7 @@
 #define DIGITS          "0123456789"
 #define LOWER_CASE      "abcdefghijklmnopqrstuvwxyz"
 #define WORD_CHARACTERS DIGITS LOWER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
+#define HOST_CHARACTERS WORD_CHARACTERS ".-"
 
 #define PLACEHOLDER_PREFIX "fleet0variable0" /* placeholders.h */
 
@@ -83,9 +84,11 @@ struct project {
     bool is_direct;
     const struct notation *notation; /* Of the notes. NULL: the user gets the unit files. */
     bool skips_builds;               /* --no-build */
+    bool renews_all;                 /* --regenerate */
     const char *preview;             /* The name of --as, or NULL. */
     const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
     bool (*has_credential)(struct project *p, const char *name);
+    bool (*knows_all_ports)(struct project *p); /* Whether the cluster has AllPorts=. May be NULL: it has. */
 
     /* The results. */
     const char *error;
@@ -109,6 +112,7 @@ struct project {
     bool needs_service_network, needs_proxies;
     bool has_fleet_keys, ignores_fleet_keys; /* x-fleet */
 
+    bool has_all_ports; /* The result of knows_all_ports(). */
     const char *file_name;
     const char *docker_name; /* The project's name in Compose, which allows underscores. */
     json_t *containers; /* All of this computer, from "docker inspect"; NULL: Docker has not responded. */

@@ -141,7 +141,13 @@ static const char *default_port(const struct draft *d)
         {"ghost", "2368"},
         {"adminer", "8080"},
         {"n8n", "5678"},
-        {"jellyfin", "8096"}};
+        {"jellyfin", "8096"},
+        {"prometheus", "9090"},
+        {"influxdb", "8086"},
+        {"meilisearch", "7700"},
+        {"minio", "9000"},
+        {"ollama", "11434"},
+        {"elasticsearch opensearch", "9200"}};
 
     NAME_MAP_FOREACH (struct route, route, &d->routes)
         if (route->port != NULL && route->is_option)

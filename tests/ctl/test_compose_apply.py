@@ -28,7 +28,7 @@ FILES = {"site.conf": "one\n", ".env": "API_TOKEN=s3cret-a\nDB_PASSWORD=s3cret-b
 
 def run(b: Bench, words: str, text: str | bytes, files: Mapping[str, str] = FILES, top: str = "shop") -> tuple[int, str, str]:
     b.clean()
-    b.fake.on("GET", "/level", json={"level": 14})
+    b.fake.on("GET", "/level", json={"level": 15})
     b.file(f"{top}/compose.yaml", text)
     for name, content in files.items():
         b.file(f"{top}/{name}", content)
@@ -120,7 +120,7 @@ def test_compose_database_has_a_volume_beside_that_of_its_dumps(b: Bench) -> Non
 
 
 def test_compose_preview_has_its_own_names(b: Bench) -> None:
-    text = ("services: {web: {image: web, networks: [back], expose: [80], x-fleet: {MachineOf: shop-db.service}},\n"
+    text = ("services: {web: {image: web, networks: [back, default], expose: [80], x-fleet: {MachineOf: shop-db.service}},\n"
             "  db: {image: redis, volumes: ['data:/data']}}\nvolumes: {data: {external: true}}\nnetworks: {back: {name: back}}")
     has(run(b, "diff --as=pr-1", text)[1], "ServiceAlias=pr-1-back-web", "MachineOf=pr-1-shop-db.service",
         "Needs=-pr-1-shop-db:db", "VolumeName=pr-1-shop-data.volume pr-1-data")

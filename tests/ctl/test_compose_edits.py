@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import re
 import os
 import subprocess
 from collections.abc import Mapping
@@ -38,7 +39,7 @@ def given(b: Bench, text: str, files: Mapping[str, str], responses: Mapping[str,
     b.clean()
     for name, content in {"compose.yaml": text, **files}.items():
         b.file(f"shop/{name}", content)
-    for path, response in {"/level": {"level": 14}, **responses}.items():
+    for path, response in {"/level": {"level": 15}, **responses}.items():
         b.fake.on("GET", path, json=response)
     b.fake.on("POST", "/missing-files", call=lambda body: {"missing": body["hashes"]})
     b.fake.on("POST", "/files", status=204)
@@ -125,22 +126,25 @@ def test_compose_application_of_3_2_is_unchanged(b: Bench) -> None:
     responses, files = sample["responses"], sample["files"]
     files[".git/config"] = '[remote "origin"]\nurl = https://git.test/acme/shop.git\n'
 
-    def changed_by(name: str, old: str, new: str) -> set[str]:
-        given(b, "", files | {name: files[name].replace(old, new)}, responses)
+    def changed_by(name: str, old: str, new: str, level: int) -> set[str]:
+        given(b, "", files | {name: files[name].replace(old, new)}, responses | {"/level": {"level": level}})
         for credential in responses["/credentials"]["credentials"]:
             b.fake.on("PUT", f"/credentials/{credential['name']}", json={})
         b.fake.on("POST", "/file-store", json={"pending": []})
         b.fake.on("POST", "/missing-files", json={"missing": []})
         b.fake.rules.insert(0, b.fake.rules.pop())
-        b.expect(["apply", "--no-block", "--no-build", "shop/compose.yaml"], 0, None, "")
+        code, _, err = b.run("apply", "--no-block", "--no-build", "shop/compose.yaml")
+        notice = r"Only the announced ports of db, \w+ can be reached, until fleetctl apply --regenerate \S+\n"
+        assert code == 0 and re.fullmatch(notice if level == 15 and old != new else "", err), (level, err)
         [request] = changes(b)
         assert len(request["units"]) == 3, request
         return {unit["name"] for unit in request["units"]
                 if text_of(unit["options"]) != responses[f"/history/{unit['name']}"]["unitFile"]}
 
-    assert changed_by("compose.yaml", "", "") == set()
-    assert changed_by("compose.yaml", "/scratch", "/other") == {"shop-worker@.service"}
-    assert changed_by("site.conf", "one", "two") == {"shop-web.service"}
+    for level in (14, 15):
+        assert changed_by("compose.yaml", "", "", level) == set()
+        assert changed_by("compose.yaml", "/scratch", "/other", level) == {"shop-worker@.service"}
+        assert changed_by("site.conf", "one", "two", level) == {"shop-web.service"}
 
 
 def test_compose_optional_password_needs_a_value_or_a_credential(b: Bench) -> None:

@@ -68,7 +68,7 @@ def test_convert_restricts_a_service_or_says_why_not(b: Bench) -> None:
                          ("network_mode: none", ""), ("network_mode: host", "the host's network"),
                          ("extra_hosts: ['mail:host-gateway']", "as host-gateway"),
                          ("environment: {URL: 'http://host.docker.internal:81'}", "as host.docker.internal"),
-                         ("environment: {API_HOST: api}", "port is unknown")):
+                         ("environment: {API_HOST: api}", None)):
         files, output = convert(b, f"services: {{web: {{image: web, {keys}}}, redis: {{image: redis}}, api: {{image: api}}}}\n"
                                    "networks: {back: {external: true}}")
         has(files["shop-redis.container"], "RestrictServices=yes")
@@ -114,11 +114,11 @@ def test_convert_connects_services(b: Bench) -> None:
   migrate: {extends: side, environment: {B: 2}}
   debug: {image: debug, profiles: [debug]}
 """)
-    has(files["shop-web.container"], "Needs=shop-db:db", "Needs=shop-db:my_db", "Needs=-shop-api:api", "Announce=82",
-        "Needs=shop-migrate.service", "MachineOf=shop-side.service", "Network=shop.network")
-    has(files["shop-api@.container"], "Needs=-shop-web:web", "Announce=81", "Replicas=2", "MemoryMax=1.5G", "CPUQuota=50%")
-    has(files["shop-db.container"], "Announce=5432", "Notify=healthy", r'HealthCmd=["CMD-SHELL", "psql -c \"$$A\""]')
-    has(files["shop-side.container"], "NetworkAlias=side")
+    has(files["shop-web.container"], "Needs=shop-db:db", "Needs=shop-db:my_db", "Needs=-shop-api:api", "AllPorts=yes",
+        "Needs=shop-migrate.service", "Needs=-shop-side:side")
+    has(files["shop-api@.container"], "Needs=-shop-web:web", "AllPorts=yes", "Replicas=2", "MemoryMax=1.5G", "CPUQuota=50%")
+    has(files["shop-db.container"], "AllPorts=yes", "Notify=healthy", r'HealthCmd=["CMD-SHELL", "psql -c \"$$A\""]')
+    assert not any(re.search("^(Announce|MachineOf|Network)=", text, re.M) for text in files.values()), files
     has(files["shop-migrate.container"], "RunOnce=yes", "User=1:2", "Environment=A=1", "Environment=B=2")
     assert "shop-debug.container" not in files
 
@@ -452,7 +452,8 @@ def test_convert_keeps_the_names_of_services(b: Bench) -> None:
 """)
     has(files["shop-web.container"], "Needs=-shop-beta:beta", "Needs=-shop-api:shop-api-1", "FleetVariables=no")
     has(files["shop-beta.container"], "Needs=-shop-web:web", "Announce=81", "PublishPort=8102:81")
-    assert re.findall(r"can reach (\w+)", output) == ["php"], output
+    has(files["shop-api.container"], "Needs=-shop-php:php")
+    assert "can reach" not in output, output
     files, output = convert(b, WEB + """    environment: [DB_URL=http://pgsql:8080/, CACHE_HOST=my_cache:6379]
     container_name: site
     expose: [80]
@@ -462,7 +463,8 @@ networks: {proxy: {external: true}, b: {external: true, name: back}}
     has(files["shop-web.container"], "Needs=-back-pgsql:pgsql", "Needs=-back-my-cache:my_cache", "Announce=80",
         "ServiceAlias=back-web", "ServiceAlias=back-site", "ServiceAlias=proxy-site")
     assert "pgsql belongs to no service of this file" in output
-    has(convert(b, WEB + "    command: sh -c 'ping box; true'\n  box: {image: box}")[0]["shop-box.container"], "NetworkAlias=box")
+    files, _ = convert(b, WEB + "    command: --listen=site:80\n    networks: {default: {aliases: [site, www]}}")
+    has(files["shop-web.container"], "HostName=web", "PodmanArgs=--add-host=site:0.0.0.0", "PodmanArgs=--add-host=www:127.0.0.1")
     text = WEB + "    command: ping 10.1.0.2\n  db: {image: redis, networks: {a: {ipv4_address: 10.1.0.2}}}\nnetworks: {a: }"
     assert "line 4: command has 10.1.0.2, an address in a network of Docker: write the name db" in convert(b, text, code=1)[1]
 
@@ -817,6 +819,7 @@ def test_convert_merges_the_files_of_compose_file(b: Bench) -> None:
 
 
 def test_convert_reads_the_settings_that_a_build_copies(b: Bench) -> None:
-    others = {"a/Dockerfile": "FROM x\nCOPY --chown=1 Etc /etc\n", "a/Etc/a.yml": "url: http://store:9009", "a/b.yml": "store:1"}
-    files, _ = convert(b, WEB + "    build: a\n  store: {image: store}\n", others, verifies=False)
-    assert re.findall("^Announce=.*", files["shop-store.container"], re.M) == ["Announce=9009"], files
+    others = {"a/Dockerfile": "FROM x\nCOPY --chown=1 Etc /etc\n", "a/Etc/a.yml": "url: http://store:9009", "a/b.yml": "http://b"}
+    text = WEB + "    build: a\n    networks: [back]\nnetworks: {back: {external: true}}\n"
+    files, _ = convert(b, text, others, verifies=False)
+    assert re.findall("^Needs=.*", files["shop-web.container"], re.M) == ["Needs=-back-store:store"], files

@@ -202,14 +202,14 @@ def test_convert_compares_the_published_ports(b: Bench) -> None:
         assert ("other values (ports)" in old.convert(ports=written.split())[1]) == differs, (written, bound)
 
 
-def test_convert_names_the_well_known_port_first(b: Bench) -> None:
+def test_convert_relies_on_no_port_that_only_the_image_names(b: Bench) -> None:
     for image, port in (("rabbitmq:4", 5672), ("mysql:9", 3306)):
         old = Running(b)
         old.others = [Running(b, "blog", "web")]
         old.config.update(Image=image, ExposedPorts={"15691/tcp": {}, f"{port}/tcp": {}})
         unit = old.convert()[0]
-        has(unit, f"Announce={port}", "OptionalPorts=15691")
-        assert f"OptionalPorts={port}" not in unit and "ExposeHostPort" not in unit, unit
+        has(unit, "AllPorts=yes", f"OptionalPorts={port}", "OptionalPorts=15691")
+        assert "ExposeHostPort" not in unit, unit
         has(old.convert(network_mode="host")[0], f"ExposeHostPort={port}")
 
 

@@ -64,13 +64,18 @@ with ThreadPoolExecutor(64) as pool:
 
 
 @cache
-def server() -> Image:
-    """Serves HTTP on TCP ports 8080 and 8081, and answers datagrams on port 5353."""
+def udp_echo() -> bytes:
+    """A program that answers datagrams on port 5353."""
     with tempfile.TemporaryDirectory() as directory:
         echo = Path(directory, "echo")
         subprocess.run(["cc", "-static", "-s", "-xc", "-o", echo, "-"], input=ECHO, text=True, check=True)
-        return Image("here", {"bin/udp-echo": echo.read_bytes()},
-                     {"Cmd": ["sh", "-c", "udp-echo & httpd -p 8081 -h /www; exec serve"]})
+        return echo.read_bytes()
+
+
+@cache
+def server() -> Image:
+    """Serves HTTP on TCP ports 8080 and 8081, and answers datagrams on port 5353."""
+    return Image("here", {"bin/udp-echo": udp_echo()}, {"Cmd": ["sh", "-c", "udp-echo & httpd -p 8081 -h /www; exec serve"]})
 
 
 def reached(client: Host, targets: Sequence[str]) -> list[str]:

@@ -590,6 +590,8 @@ static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret,
         *ret = get_services();
     else if (streq(path, "machines"))
         *ret = get_machines();
+    else if (streq(path, "level"))
+        *ret = json_pack("{s:i}", "level", 15);
     else if (current->is_destroyed)
         *ret = NULL;
     else if (streq(path, "applications"))
