@@ -114,7 +114,7 @@ components:
         services: {type: array, items: {$ref: ApplicationService}, description: "At most 200."}
         servicesLeftOut: {$ref: Count}
         data: {type: array, items: {$ref: Mirror}, description: "The first 200 units with a home."}
-        problems: {type: array, items: {$ref: Problem}, description: "Up to 100 of its units, and of the machines that have these or their data."}
+        problems: {type: array, items: {$ref: Problem}, description: "Up to 100: of its units and their machines, and the causes of its outages."}
         problemsLeftOut: {$ref: Count}
 
     JudgedURL:
@@ -130,7 +130,7 @@ components:
         reason: {type: string}
         stopped: {type: boolean, description: "No unit that publishes it is to run."}
         instanceCount: {$ref: Count, description: "The active instances of its service."}
-        verdict: {type: string, enum: [up, down, stopped, unknown], description: "Without a probe, it follows from the states."}
+        verdict: {type: string, enum: [up, down, stopped, unknown], description: "Without a probe, it follows from the states and the problems."}
         why: {type: string, description: "The cause. Of a URL that is up: what it still lacks."}
         probe:
           type: object

@@ -13,6 +13,7 @@
 #include "fleetctl/client/api.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/overview/problem_text.h"
+#include "fleetctl/overview/problems.h"
 
 #define INDENT    13u /* Behind a label, as in "systemctl status". */
 #define WIDTH_MIN 60u
@@ -187,9 +188,26 @@ static void add_advice(struct screen *screen, const json_t *problem)
         add_field(screen, "", xasprintf("try: %s", ctl_api_text(problem, "advice")), 3);
 }
 
+/* Outages, then their causes, then the rest. */
+static json_t *ordered_problems(const json_t *list)
+{
+    _cleanup_(json_decrefp) json_t *causes = json_array(), *rest = json_array();
+    json_t *ordered = json_array();
+
+    JSON_FOREACH (problem, list) {
+        if (json_object_get(problem, "causes") != NULL)
+            json_array_append(ordered, (json_t *)problem);
+        else
+            json_array_append(problem_is_cause(list, problem) ? causes : rest, (json_t *)problem);
+    }
+    json_array_extend(ordered, causes);
+    json_array_extend(ordered, rest);
+    return ordered;
+}
+
 static void add_problems(struct screen *screen)
 {
-    const json_t *problems = json_object_get(screen->status, "problems");
+    _cleanup_(json_decrefp) json_t *problems = ordered_problems(json_object_get(screen->status, "problems"));
     const size_t shown = MIN(json_array_size(problems), screen->problems_max);
     const uint64_t more =
         json_array_size(problems) - shown + ctl_api_count(screen->status, "problemsLeftOut");
@@ -197,7 +215,8 @@ static void add_problems(struct screen *screen)
     for (size_t i = 0; i < shown; i++) {
         const json_t *problem = json_array_get(problems, i);
 
-        add_field(screen, problem_label(problem), problem_text(problem), screen->detail.problem_lines);
+        add_field(screen, problem_is_cause(problems, problem) ? "Cause" : problem_label(problem),
+                  problem_text(problem), screen->detail.problem_lines);
         if (screen->detail.has_advice && ctl_api_text(problem, "advice")[0] != '\0')
             add_advice(screen, problem);
     }
@@ -227,7 +246,7 @@ char *application_screen(const json_t *status, const char *argument, size_t widt
         .status = status,
         .argument = argument,
         .width = MAX(width, WIDTH_MIN),
-        .problems_max = json_array_size(json_object_get(status, "problems")),
+        .problems_max = MIN(json_array_size(json_object_get(status, "problems")), lines_max),
     };
     _cleanup_(freep) char *text = NULL;
 

@@ -9,10 +9,9 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/times.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/output/timestamp.h"
 #include "fleetctl/overview/older_leader.h"
+#include "fleetctl/overview/problem_text.h"
 #include "protocol/api_reasons.h"
 
 #define PROBLEM_INDENT 13
@@ -82,6 +81,14 @@ static const json_t *find_outage(const json_t *list, const json_t *problem)
     return NULL;
 }
 
+bool problem_is_cause(const json_t *list, const json_t *problem)
+{
+    JSON_FOREACH (outage, list)
+        if (is_cause_of(problem, outage))
+            return true;
+    return false;
+}
+
 /* A global unit may have the same problem on many machines. */
 char *overview_summary(const struct overview *o)
 {
@@ -134,18 +141,12 @@ static void print_affected(const json_t *problem, int indent)
 /* 'is_cause': it stands below an outage. */
 static void print_problem(const json_t *problem, bool is_cause)
 {
-    const char *label = streq(ctl_api_text(problem, "severity"), "error") ? "Error" : "Warning";
     const int indent = is_cause ? CAUSE_INDENT : PROBLEM_INDENT;
-    const char *hostname = ctl_api_text(problem, "hostname");
-    const bool on_machine = ctl_api_text(problem, "unit")[0] != '\0' && hostname[0] != '\0';
-    const uint64_t since_ms = ctl_api_count(problem, "since"), now = wall_ms();
-    _cleanup_(freep) char *span = moment_span(now > since_ms ? (now - since_ms) / 1000 : 0);
+    _cleanup_(freep) char *text = problem_text(problem), *advice = problem_advice_text(problem);
 
-    print_line("%*s: %s%s%s: %s", indent - 2, is_cause ? "cause" : label, ctl_api_text(problem, "summary"),
-               on_machine ? " on " : "", on_machine ? hostname : "", ctl_api_text(problem, "reason"));
+    print_line("%*s: %s", indent - 2, is_cause ? "cause" : problem_label(problem), text);
     print_affected(problem, indent);
-    print_line("%*s%s%s%s; try: %s", indent, "", ctl_api_text(problem, "kind"), since_ms > 0 ? " for " : "",
-               since_ms > 0 ? span : "", ctl_api_text(problem, "advice"));
+    print_line("%*s%s", indent, "", advice);
 }
 
 /* A cause of several outages has its reason only below the first one. */
@@ -161,7 +162,7 @@ static void print_causes(const json_t *list, const json_t *outage)
     }
 }
 
-void problems_print(const json_t *list)
+static void print_all(const json_t *list)
 {
     JSON_FOREACH (problem, list) {
         if (find_outage(list, problem) != NULL)
@@ -186,7 +187,7 @@ static const char *emergency_page(void)
 
 void overview_print_problems(const struct overview *o)
 {
-    problems_print(list_of(o));
+    print_all(list_of(o));
     if (ctl_api_count(o->problems, "leftOut") > 0)
         print_line("%13sand %" PRIu64 " more problems", "", ctl_api_count(o->problems, "leftOut"));
     /* Scripts may rely on the problems being the last lines. */

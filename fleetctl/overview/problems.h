@@ -14,5 +14,5 @@ char *overview_summary(const struct overview *o);
 void overview_print_state(const struct overview *o); /* The first two lines of the status. */
 void overview_print_problems(const struct overview *o);
 
-/* Prints an array of problems, as GET /problems has them. The causes of an outage stand below it. */
-void problems_print(const json_t *list);
+/* Whether the problem is a cause of an outage in the list. */
+bool problem_is_cause(const json_t *list, const json_t *problem);

@@ -86,6 +86,6 @@ def test_one_screen_tells_of_the_site_its_release_and_its_loss(cluster: Cluster)
     asked = cluster.others_of(home)[0]
     home.power_cut()
     wait_until(lambda: cluster.ctl(asked, "status", "shop/", check=False, timeout=90).stdout, 120, "the loss of the home",
-               accept=lambda shown: f"{home.name} is lost" in shown)
+               accept=lambda shown: f"Cause: {home.name} is lost" in shown)
     text = check(asked, "^× shop is down", f"{URL}/? is down", f"{home.name} is lost", status=3)
     assert "web running" not in text, text

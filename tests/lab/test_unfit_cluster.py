@@ -46,7 +46,7 @@ def test_each_way_to_fewer_voters_warns_and_is_a_problem(cluster: Cluster) -> No
         "Sticky": "yes", "MirrorIntervalSec": "10s", "UpdateWatchSec": "100ms",
     }, service={"StateDirectory": "db"}), timeout=120)
     wait_unfit()
-    [home] = cluster.where("db.service")
-    other = two if home is one else one
-    said = cluster.ctl(home, "remove-machine", "--force", other.name, timeout=120).stderr
+    voter = cluster.wait_leader()
+    other = two if voter is one else one
+    said = cluster.ctl(voter, "remove-machine", "--force", other.name, timeout=120).stderr
     assert "the cluster no longer fits db.service: a mirror needs two machines" in said, said

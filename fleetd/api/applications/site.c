@@ -22,7 +22,24 @@ static const char *text_of(const json_t *json, const char *key)
     return json_string_value(json_object_get(json, key)) ?: "";
 }
 
-static struct judgment judge_url(const json_t *url)
+/* The problem site-down that names the URL; NULL: there is none. */
+static const json_t *find_outage(const json_t *problems, const char *url)
+{
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i), *parts = json_object_get(problem, "parts");
+
+        if (json_object_get(problem, "url") == NULL)
+            continue;
+        if (streq(text_of(problem, "url"), url))
+            return problem;
+        for (size_t j = 0; j < json_array_size(parts); j++)
+            if (streq(json_string_value(json_array_get(parts, j)) ?: "", url))
+                return problem;
+    }
+    return NULL;
+}
+
+static struct judgment judge_url(const json_t *url, const json_t *outage)
 {
     const json_t *probe = json_object_get(url, "probe");
     const char *state = text_of(url, "state"), *result = text_of(probe, "result");
@@ -34,6 +51,9 @@ static struct judgment judge_url(const json_t *url)
     /* The state of the proxies may hide this. */
     if (json_integer_value(json_object_get(url, "instanceCount")) == 0)
         return (struct judgment){URL_DOWN, "the service has no active instance"};
+    /* A response is newer than the problem. */
+    if (outage != NULL && !streq(result, "served") && !streq(result, "open") && !streq(result, "failed"))
+        return (struct judgment){URL_DOWN, text_of(outage, "reason")};
     if (!streq(state, "active"))
         return (struct judgment){URL_UNKNOWN, text_of(url, "reason")};
     if (json_is_true(json_object_get(probe, "timedOut")) && json_is_true(json_object_get(probe, "slow")))
@@ -64,7 +84,8 @@ void application_judge_site(json_t *status)
     size_t i, counts[URL_VERDICT_COUNT] = {0};
 
     json_array_foreach (urls, i, url) {
-        const struct judgment judgment = judge_url(url);
+        const struct judgment judgment =
+            judge_url(url, find_outage(json_object_get(status, "problems"), text_of(url, "url")));
 
         counts[judgment.verdict]++;
         http_json_set_text(url, "verdict", words[judgment.verdict]);

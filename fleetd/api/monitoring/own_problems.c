@@ -16,8 +16,8 @@ typedef bool problem_filter(const struct problem *problem, const void *data);
 /* A reason or an advice may name units that a releaser must not know of. So it gets only the summary. */
 static json_t *visible_json(const struct api_request *request, const struct problem *problem)
 {
-    static const char *const kept[] = {"kind",     "severity", "unit",   "machineID",
-                                       "hostname", "since",    "summary"};
+    static const char *const kept[] = {"kind",     "severity", "unit",    "machineID",
+                                       "hostname", "since",    "summary", "url"};
     _cleanup_(http_json_decrefp) json_t *whole = api_problem_json(request, problem);
     json_t *json;
 
@@ -54,12 +54,17 @@ struct application_filter {
     const struct registry *registry;
     const char *id;
     const struct name_set *machines;
+    const struct problem *causes[OWN_PROBLEMS_MAX]; /* Of its outages. They may be of other applications. */
+    size_t cause_count;
 };
 
 static bool is_of_application(const struct problem *problem, const void *data)
 {
     const struct application_filter *filter = data;
 
+    for (size_t i = 0; i < filter->cause_count; i++)
+        if (filter->causes[i] == problem)
+            return true;
     if (problem->unit[0] != '\0')
         return registry_application_has(filter->registry, filter->id, problem->unit);
     return name_set_has(filter->machines, problem->machine_id);
@@ -68,8 +73,15 @@ static bool is_of_application(const struct problem *problem, const void *data)
 void own_problems_of_application(const struct api_request *request, const char *id,
                                  const struct name_set *machines, json_t *json)
 {
-    const struct application_filter filter = {api_registry(request), id, machines};
+    const struct scheduler *scheduler = api_scheduler(request);
+    struct application_filter filter = {.registry = api_registry(request), .id = id, .machines = machines};
 
+    for (const struct problem *outage = scheduler_problems(scheduler, PROBLEM_SITE_DOWN);
+         outage != NULL && filter.cause_count + PROBLEM_CAUSES_MAX <= ARRAY_SIZE(filter.causes);
+         outage = outage->next)
+        if (is_of_application(outage, &filter))
+            filter.cause_count +=
+                scheduler_problem_causes(scheduler, outage, filter.causes + filter.cause_count);
     set_problems(request, is_of_application, &filter, OWN_PROBLEMS_MAX, json);
 }
 

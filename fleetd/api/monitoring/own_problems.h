@@ -8,8 +8,8 @@
 #define OWN_PROBLEMS_MAX  100u /* For an application. */
 #define UNIT_PROBLEMS_MAX 10u
 
-/* Sets the members "problems" and "problemsLeftOut": the problems of the application's units, and those of
- * the machines with these ids. */
+/* Sets the members "problems" and "problemsLeftOut": the problems of the application's units, the causes of
+ * its outages, and the problems of the machines with these ids. */
 void own_problems_of_application(const struct api_request *request, const char *id,
                                  const struct name_set *machines, json_t *json);
 

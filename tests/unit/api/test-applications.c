@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/problems/problems.h"
 #include "raftstore/registry/applications.h"
 #include "tests/unit/support/api-world.h"
 
@@ -66,6 +67,39 @@ static int setup(void **state)
     set_setting(*state, "service_network", "10.96.0.0/16");
     set_setting(*state, "sticky_state", "yes");
     return r;
+}
+
+static void the_status_has_only_the_services_and_problems_of_its_application(void **state)
+{
+    struct world *world = *state;
+    char id[REGISTRY_SET_KEY_SIZE], text[] = "why";
+    struct problem other = {PROBLEM_UNIT_FAILED, "other.service", "", .reason = text, .advice = text},
+                   cause = {PROBLEM_MACHINE_LOST, "", ID_B, .reason = text, .advice = text},
+                   outage = {PROBLEM_SITE_DOWN, "shop-web@.service", "", .reason = text, .advice = text};
+    _cleanup_(freep) char *path = NULL;
+
+    apply(world, 200, "/shop", 0, "shop-web@.service", SITE("shop.test"), "shop-db.service", STATE("rows"),
+          NULL);
+    apply(world, 200, "/other", 0, "other.service", RUNS, NULL);
+    place(world, "shop-db.service", ID_A);
+    registry_application_of(world->registry, "shop-db.service", id);
+    path = xasprintf(V1 "/application-status/%s?probe=yes", id);
+    world->scheduler.problems[PROBLEM_UNIT_FAILED] = &other;
+    world->scheduler.problems[PROBLEM_MACHINE_LOST] = &cause;
+    ask(world, "GET", path, NULL);
+    assert_int_equal(world->status, 200);
+    assert_has(world, "\"name\":\"web\",\"unit\":\"shop-web@.service\"");
+    assert_has(world, "\"service\":\"db\"");
+    assert_has(world, "\"number\":1");
+    assert_lacks(world, "\"problems\"");
+
+    world->scheduler.problems[PROBLEM_SITE_DOWN] = &outage;
+    ask(world, "GET", path, NULL);
+    assert_has(world, "\"site\":\"down\"");
+    assert_has(world, "beta is lost");
+    assert_lacks(world, "other.service");
+    ask(world, "GET", V1 "/application-status/0", NULL);
+    assert_int_equal(world->status, 404);
 }
 
 static void no_unit_joins_a_published_service(void **state)
@@ -565,6 +599,7 @@ int main(void)
         TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
         TWO(a_snapshot_knows_which_application_has_left_data),
         TWO(a_failed_rollout_may_return_to_shared_data),
+        TWO(the_status_has_only_the_services_and_problems_of_its_application),
         TWO(an_edited_copy_takes_no_database),
         TWO(an_application_keeps_the_data_that_it_has_renamed),
     };

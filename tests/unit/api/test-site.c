@@ -34,6 +34,8 @@ static void test_verdicts(void **state)
         {URL("unused", 1, ",'reason':'no proxy'"), "down", "no proxy"},
         {URL("failed", 1, ",'reason':'one proxy'"), "unknown", "one proxy"},
         {URL("failed", 0, ",'reason':'one proxy'"), "down", "the service has no active instance"},
+        {URL("active", 1, ",'url':'b'"), "down", "an outage"},
+        {URL("active", 1, ",'url':'a','probe':{'result':'served'}"), "up", NULL},
         {STOPPED, "stopped", NULL},
         {UP "," DOWN, "partly-down", NULL},
         {UP "," STOPPED, "partly-down", NULL},
@@ -41,7 +43,8 @@ static void test_verdicts(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        _cleanup_(freep) char *text = xasprintf("{'urls':[%s]}", rows[i].urls);
+        _cleanup_(freep) char *text = xasprintf(
+            "{'urls':[%s],'problems':[{'url':'a','parts':['a','b'],'reason':'an outage'}]}", rows[i].urls);
         _cleanup_(http_json_decrefp) json_t *status = NULL;
         const json_t *first;
 
