@@ -325,7 +325,7 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
         return xasprintf("stopping on %s", name);
     if (copy_phase(report) != PHASE_STARTING)
         return xasprintf("waiting for %s to carry out the change", name);
-    if (str_has_prefix(report->sub_state, "auto-restart"))
+    if (copy_awaits_restart(report))
         return xasprintf("about to start again on %s after its exit", name);
     return xasprintf("starting on %s%s", name,
                      health_is_checked(&unit->requirements->health) ? ": its health check has yet to pass"

@@ -43,8 +43,7 @@ static void test_status_of_a_start(void **state)
     assert_string_equal(outcome_of(&w, "x.service"), "failed");
     assert_non_null(strstr(reason_of(&w, "x.service"), "start result \"timeout\""));
     user_restarts(&w, "x.service");
-    assert_string_equal(reason_of(&w, "x.service"),
-                        "about to start again on host-a after a failure");
+    assert_string_equal(reason_of(&w, "x.service"), "about to start again on host-a after a failure");
     user_loads(&w, "x.service");
     reports(&w, "a", "x.service", "inactive");
     assert_string_equal(outcome_of(&w, "x.service"), "loaded");
