@@ -73,6 +73,8 @@ static int rank_of(const char *state)
 static void add_unit(json_t *status, const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name"), *state = state_of(unit);
+    /* Without a leader, the reason is that of the placement, and the active instances cannot be counted. */
+    const bool has_state = json_object_get(unit, "state") != NULL;
     _cleanup_(freep) char *service_name = unit_service_name(name, ctl_api_text(status, "name")),
                           *short_name = unit_short_name(name, ctl_api_text(status, "name"));
     json_t *service = (json_t *)ctl_api_find(json_object_get(status, "services"), "name", service_name),
@@ -86,11 +88,11 @@ static void add_unit(json_t *status, const json_t *unit)
         json_object_set_new(service, "state", json_string(state));
         json_object_set_new(
             service, "reason",
-            json_string(rank_of(state) < rank_of("active") ? ctl_api_text(unit, "reason") : ""));
+            json_string(has_state && rank_of(state) < rank_of("active") ? ctl_api_text(unit, "reason") : ""));
     }
     if (json_object_get(unit, "imageDigest") != NULL)
         json_object_set(service, "image", json_object_get(unit, "image"));
-    add_count(service, "wanted", streq(ctl_api_text(unit, "desiredState"), "launched"));
+    add_count(service, "wanted", has_state && streq(ctl_api_text(unit, "desiredState"), "launched"));
     add_count(service, "active", streq(state, "active"));
     JSON_FOREACH (machine, json_object_get(unit, "machines"))
         if (!ctl_api_contains(list_in(service, "hosts"), json_object_get(machine, "hostname")) &&
@@ -110,6 +112,22 @@ static bool has_host(const json_t *status, const json_t *hostname)
     return ctl_api_find(json_object_get(status, "data"), "home", json_string_value(hostname) ?: "") != NULL;
 }
 
+/* The problem no-leader names the units that this host's lease keeps stopped. */
+static void note_stopped_by_lease(json_t *status, const json_t *problem)
+{
+    JSON_FOREACH (item, json_object_get(problem, "affectedUnits")) {
+        const char *unit = json_string_value(item) ?: "";
+        _cleanup_(freep) char *name = unit_service_name(unit, ctl_api_text(status, "name")),
+                              *reason = xasprintf("this host's lease has stopped %s", unit);
+        json_t *service = (json_t *)ctl_api_find(json_object_get(status, "services"), "name", name);
+
+        if (service == NULL || !ctl_api_flag(json_object_get(status, "units"), unit))
+            continue;
+        json_object_set_new(service, "state", json_string("waiting"));
+        json_object_set_new(service, "reason", json_string(reason));
+    }
+}
+
 static void add_problem(json_t *status, const json_t *problem)
 {
     const char *unit = ctl_api_text(problem, "unit");
@@ -121,6 +139,8 @@ static void add_problem(json_t *status, const json_t *problem)
     if (unit[0] == '\0' && !has_host(status, json_object_get(problem, "hostname")) &&
         !streq(ctl_api_text(problem, "kind"), "no-leader"))
         return;
+    if (streq(ctl_api_text(problem, "kind"), "no-leader"))
+        note_stopped_by_lease(status, problem);
     json_array_append(list_in(status, "problems"), (json_t *)problem);
     if (service != NULL && json_object_get(service, "problem") == NULL)
         json_object_set(service, "problem", json_object_get(problem, "severity"));

@@ -65,6 +65,15 @@ const char *overview_planned_absence(const json_t *machine)
     return streq(ctl_api_text(machine, "state"), "shutting-down") ? "shutting down" : NULL;
 }
 
+/* The problem no-leader names the units that this host's lease keeps stopped. */
+static bool is_stopped_by_lease(const struct overview *o, const json_t *state)
+{
+    const json_t *problem = json_array_get(json_object_get(o->problems, "problems"), 0);
+
+    return streq(ctl_api_text(problem, "kind"), "no-leader") &&
+           ctl_api_contains(json_object_get(problem, "affectedUnits"), json_object_get(state, "name"));
+}
+
 /* systemd also calls a unit "failed" if its process has exited with an error at a stop. So for a unit that is
  * not launched, the leader's problems decide. */
 static enum activity judged_activity(const struct overview *o, const json_t *failures, const json_t *state)
@@ -72,6 +81,8 @@ static enum activity judged_activity(const struct overview *o, const json_t *fai
     const char *name = ctl_api_text(state, "name");
     const enum activity activity = reported_activity(state);
 
+    if (is_stopped_by_lease(o, state))
+        return ACTIVITY_WAITING;
     if (activity == ACTIVITY_FINISHED &&
         overview_planned_absence(json_object_get(o->by_id, ctl_api_text(state, "machineID"))) != NULL)
         return ACTIVITY_WAITING; /* The shutdown has stopped it. */

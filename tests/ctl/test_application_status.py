@@ -103,6 +103,16 @@ def test_an_older_leader_gives_urls_services_and_problems(b: Bench) -> None:
     assert "other has" not in out and "node2" not in out, out
 
 
+def test_without_a_leader_the_units_of_the_lease_wait(b: Bench) -> None:
+    has_shop(b, None)
+    b.fake.rules[-1]["json"] = {"name": "shop-web.service", "desiredState": "launched", "reason": "best machine", "machines": []}
+    b.fake.on("GET", "/problems", json=problems(problem("no-leader", "no leader", affectedUnits=["shop-web.service"])))
+    b.expect(["status", "shop/"], 0, ["  web      waiting  -       -      this host's lease has stopped shop-web.service\n"], "")
+    b.fake.on("GET", "/members", json={"voters": 1, "members": []})
+    b.fake.states.append({"name": "shop-web.service", "machineID": A, "systemdActiveState": "inactive", "result": "done"})
+    b.expect(["status"], 0, ["Units: 1 waiting\n"], None)
+
+
 def test_a_unit_shows_its_problems(b: Bench) -> None:
     has_shop(b, {}, problems=[FAILING])
     b.expect(["status", "shop-web"], 0, ["Active: active (with 1 problem)\n",

@@ -83,12 +83,12 @@ static void the_status_has_only_the_services_and_problems_of_its_application(voi
     apply(world, 200, "/other", 0, "other.service", RUNS, NULL);
     place(world, "shop-db.service", ID_A);
     registry_application_of(world->registry, "shop-db.service", id);
-    path = xasprintf(V1 "/application-status/%s?probe=yes", id);
+    path = xasprintf(V1 "/application-status/%s", id);
     world->scheduler.problems[PROBLEM_UNIT_FAILED] = &other;
     world->scheduler.problems[PROBLEM_MACHINE_LOST] = &cause;
-    ask(world, "GET", path, NULL);
+    ask_raw(world, &(struct ask){"GET", path, .query = "probe=yes"});
     assert_int_equal(world->status, 200);
-    assert_has(world, "\"name\":\"web\",\"unit\":\"shop-web@.service\"");
+    assert_has(world, "\"unit\":\"shop-web@.service\",\"wanted\":2");
     assert_has(world, "\"service\":\"db\"");
     assert_has(world, "\"number\":1");
     assert_lacks(world, "\"problems\"");
