@@ -137,6 +137,9 @@ def test_alerts_tell_an_outage_once_and_resolve_nothing_early(b: Bench) -> None:
          ["10 ERROR: machine-lost a", "910 ERROR: unit-failed job"]),
         ("an error that follows a loss, and lasts", {0: listed(host), 50: listed(host, stuck)},
          ["10 ERROR: machine-lost a", "110 ERROR: unit-waiting web"]),
+        ("the units of a lost machine fill another one's disk",
+         {0: listed(host), 50: listed(host, fault("disk-low", host="b", since=50)), 100: listed(host), 200: WELL},
+         ["10 ERROR: machine-lost a", "220 RESOLVED: machine-lost a"]),
         # These replay public reports about other alerting tools.
         ("prometheus/alertmanager#2754: an alert that was sent, and is inhibited later, is never resolved",
          {0: listed(db), 50: listed(down("web", db), db), 100: WELL},

@@ -35,7 +35,7 @@ def follows($host):
     .problem as $problem
     | (($problem.since // 0) - ($host.problem.since // 0)) as $after_ms
     | if $problem | is_blind or is_about_receivers then false
-      elif $problem.unit == "" and $problem.machineID != "" then $problem.machineID == $host.problem.machineID
+      elif $problem.unit == "" and $problem.machineID == $host.problem.machineID then true
       elif any($problem.causes[]?; problem_key == ($host.problem | problem_key)) then true
       elif $after_ms < -1000 * BEFORE_LOSS then false
       else $after_ms <= 1000 * AFTER_LOSS or ($host.gone != null and .seen >= $host.gone)
