@@ -102,11 +102,11 @@ export interface Application {
 export interface ApplicationStatus extends Application {
   site?: string;
   release?: Release;
-  runningRelease?: Release;
+  lastGoodRelease?: Release;
   survival?: { verdict: string; summary?: string; losses?: { machineID: string; name: string; reason: string }[] };
   services: { unit: string; hosts: string[]; built?: boolean }[];
   data: Mirror[];
-  problems: Problem[];
+  problems?: Problem[];
 }
 
 export interface PublishedURL {

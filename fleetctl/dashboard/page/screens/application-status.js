@@ -78,7 +78,7 @@ function answer(title, [tone, text] = ["idle", "Unknown"], ...details) {
 /** @param {ApplicationStatus} status */
 function siteAnswer(status) {
   return answer("Site", status.site ? SITE[status.site] : ["idle", "No published URL"],
-    status.urls.length > 0 ? urlList(status, status.problems) : detail("No service has Publish=."),
+    status.urls.length > 0 ? urlList(status, []) : detail("No service has Publish=."),
     noticeList(status));
 }
 
@@ -94,13 +94,13 @@ function survivalAnswer({ survival }) {
  * @param {ApplicationStatus} status
  * @param {{number: number, text: string} | null | undefined} lastWords
  */
-function releaseAnswer({ release, runningRelease: running }, lastWords) {
+function releaseAnswer({ release, lastGoodRelease: good }, lastWords) {
   return release && answer("Newest release", [verdictTone(release), `Release ${release.number} ${OUTCOMES[release.verdict] ?? ""}`],
     detail([time(release.created), ` ${releaseOrigin(release)}`]),
     detail(releasePurpose(release)),
     verdictReason(release),
     lastWords?.number === release.number && lastWords.text && h("code.last-error", { "data-tone": "bad" }, lastWords.text),
-    running && detail([h("strong", {}, `Release ${running.number} runs,`), ` ${releaseOrigin(running)}.`]));
+    good && detail([h("strong", {}, `The last good release is ${good.number},`), ` ${releaseOrigin(good)}.`]));
 }
 
 /**
@@ -130,7 +130,7 @@ function ownUnits({ units = [] }) {
 function ownProblems(overview, status) {
   const isOwn = ownUnits(overview);
   return withSameCauses(overview.problems, (problem) =>
-    [problem.unit, ...problem.affectedUnits].some(isOwn) || Boolean(status?.problems.some((one) => isSameProblem(one, problem))));
+    [problem.unit, ...problem.affectedUnits].some(isOwn) || Boolean(status?.problems?.some((one) => isSameProblem(one, problem))));
 }
 
 /**
