@@ -3,7 +3,7 @@
 // only if it is longer than its line, and then after punctuation. style.css has the rules for the elements.
 
 const WORD_MAX = 48; // A longer word does not widen its column to its whole length.
-const FRAGILE = /\S[-/?|]\S|\S{20}/;
+const FRAGILE = /[-/?|]\S|\S{20}/;
 const AFTER_PUNCTUATION = /(?<=[-/.,:;=&?@_|])(?=[^-/.,:;=&?@_|])/;
 const HASH = /[^-/.,:;=&?@_|]{41}/; // It has no place to break, and does not fit on a phone.
 
