@@ -86,6 +86,7 @@ static const struct route {
     {"GET", "state/", .access = DASHBOARD_READS},
     {"GET", "status", .access = DASHBOARD_READS},
     {"GET", "status/", .access = DASHBOARD_READS},
+    {"GET", "survival/", .access = DASHBOARD_READS},
     {"GET", "timers", .access = DASHBOARD_READS},
     {"GET", "units", .access = DASHBOARD_READS},
     {"GET", "units/", .access = DASHBOARD_READS},

@@ -103,10 +103,15 @@ export interface ApplicationStatus extends Application {
   site?: string;
   release?: Release;
   lastGoodRelease?: Release;
-  survival?: { verdict: string; summary?: string; losses?: { machineID: string; name: string; reason: string }[] };
   services: { unit: string; hosts: string[]; built?: boolean }[];
   data: Mirror[];
   problems?: Problem[];
+}
+
+export interface Survival {
+  verdict: string;
+  summary?: string;
+  losses?: { machineID: string; name: string; reason: string }[];
 }
 
 export interface PublishedURL {

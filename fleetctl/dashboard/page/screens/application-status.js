@@ -3,7 +3,8 @@
 // serve, would it survive the loss of a host, and what was released last?
 
 /** @import { Child } from "../core/dom.js" */
-/** @import { Application, ApplicationStatus, ApplicationTab, Context, Overview, Problem, Release, Tone } from "../types.js" */
+/** @import { Application, ApplicationStatus, ApplicationTab, Context, Overview, Problem, Release } from "../types.js" */
+/** @import { Survival, Tone } from "../types.js" */
 import { ApiError, get } from "../core/api.js";
 import { h } from "../core/dom.js";
 import { sentence, templateOf } from "../core/format.js";
@@ -82,10 +83,13 @@ function siteAnswer(status) {
     noticeList(status));
 }
 
-/** @param {ApplicationStatus} status */
-function survivalAnswer({ survival }) {
-  const { verdict = "", summary, losses = [] } = survival ?? {};
-  return answer("If one host is lost", SURVIVAL[verdict], losses.length === 0 ? detail(summary && sentence(summary)) :
+/** @param {Resource<Survival>} survival */
+function survivalAnswer({ value, error }) {
+  const title = "If one host is lost";
+  if (error) return answer(title, undefined, detail(sentence(error)));
+  if (!value) return answer(title, ["idle", "Loading…"], h("span", { "aria-busy": "true" }));
+  const { verdict, summary, losses = [] } = value;
+  return answer(title, SURVIVAL[verdict], losses.length === 0 ? detail(summary && sentence(summary)) :
     losses.map(({ machineID, name, reason }) =>
       detail(["It does not survive the loss of ", machineLink({ machineID, hostname: name }), reason && `: ${reason}`])));
 }
@@ -141,12 +145,18 @@ function ownProblems(overview, status) {
 export function statusTab({ route }, releases) {
   const status = statusResource(route.name);
   const lastErrors = lastErrorsResource((overview) => ownProblems(overview, status.value));
+  /** @type {Resource<Survival>} A forecast costs the leader more than a read, so it follows the cluster only every few seconds. */
+  const survival = new Resource((signal) => get(`survival/${encodeURIComponent(route.name)}`, {}, signal),
+    { maxAgeMs: REFRESH_MS, cause: () => null });
+  const hasForecast = () => Boolean(status.value) && status.value?.site !== "down";
   const lastWords = lastWordsResource(releases);
   const mirrors = mirrorsResource();
   const link = (/** @type {string} */ tab, /** @type {string} */ text) =>
     h("a", { href: href("applications", route.name, { tab }) }, text);
   return {
-    resources: () => [status, lastWords, lastErrors, ...(status.value === null ? [mirrors] : [])],
+    resources: () => [
+      status, ...(hasForecast() ? [survival] : []), lastWords, lastErrors, ...(status.value === null ? [mirrors] : []),
+    ],
     view(overview, application) {
       const { units = [], matching } = overview;
       const problems = ownProblems(overview, status.value);
@@ -154,7 +164,8 @@ export function statusTab({ route }, releases) {
       const isStuck = (/** @type {string} */ name) => units.some((unit) => unit.name === name && unit.state === "stuck");
       return [
         loaded(status, (value) => !value ? olderAnswers(application, problems) :
-          h("div.answers", {}, siteAnswer(value), survivalAnswer(value), releaseAnswer(value, lastWords.value))),
+          h("div.answers", {},
+            siteAnswer(value), hasForecast() && survivalAnswer(survival), releaseAnswer(value, lastWords.value))),
         problems.length > 0 &&
           h("section.card", { key: "Problems", "aria-label": "Problems" }, problemList(problems, lastErrors.value)),
         rollouts.length > 0 && card("Rollouts", rolloutList(rollouts, isStuck)),
