@@ -176,6 +176,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/amount.c fleetctl/output/amount.h \
 	fleetctl/output/job_run.c fleetctl/output/job_run.h \
 	fleetctl/output/journal_line.c fleetctl/output/journal_line.h \
+	fleetctl/output/journal_view.c fleetctl/output/journal_view.h \
 	fleetctl/output/listing.c fleetctl/output/listing.h \
 	fleetctl/output/live_lines.c fleetctl/output/live_lines.h \
 	fleetctl/output/output.c fleetctl/output/output.h \

@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -14,6 +15,7 @@
 #include "fleetctl/changes/unit_questions.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/journal_line.h"
+#include "fleetctl/output/journal_view.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/wait/retry.h"
@@ -25,10 +27,13 @@
 #define PAUSE_MS  1000  /* Between requests that do not wait. */
 #define GATHER_MS 200   /* After new entries, so that further ones come together. */
 #define LINES_MAX 10000 /* For one request. */
+#define WIDENING  8     /* The factor for the next request, if too few entries were lines. */
 
 struct journal {
     struct ctl *ctl;
     enum output_mode output;
+    struct journal_view view;
+    bool names_services;
     const struct strlist *units;
     json_t *search;         /* The search for POST /journals; NULL: the last lines of one unit. */
     const char *machine_id; /* NULL: all machines. */
@@ -38,7 +43,7 @@ struct journal {
     size_t machines, reached;
     bool more;
     uint64_t safe_usec; /* All entries up to this time have arrived. */
-    bool printed;
+    bool has_answer, printed;
     bool is_following; /* The old entries are printed. */
     /* While following: machines without a cursor are read from this time on, by the leader's clock. */
     json_int_t since_usec;
@@ -48,6 +53,7 @@ struct journal {
 
 static void journal_done(struct journal *j)
 {
+    journal_view_done(&j->view);
     free(j->cursor);
     json_decref(j->told);
     json_decref(j->held);
@@ -56,7 +62,7 @@ static void journal_done(struct journal *j)
 
 static bool has_all_fields(const struct journal *j)
 {
-    return j->output == OUTPUT_JSON || j->output == OUTPUT_JSON_PRETTY;
+    return j->view.is_raw || j->view.shows_routine;
 }
 
 /* The query parameters that choose the machines, and where their journals begin. The caller owns them. */
@@ -94,6 +100,8 @@ static int call(struct journal *j, size_t lines, uint64_t wait_ms, json_t **ret,
     }
     json_object_set_new(j->search, "lines", json_integer((json_int_t)lines));
     json_object_set_new(j->search, "waitMs", json_integer((json_int_t)wait_ms));
+    if (has_all_fields(j))
+        json_object_set_new(j->search, "fields", json_string("all"));
     json_object_set_new(j->search, "cursor", json_string(j->cursor));
     labeled = labels_path(j->ctl, "journals");
     query = make_query(j);
@@ -186,8 +194,9 @@ static int read_round(struct journal *j, size_t lines, uint64_t wait_ms, struct 
         return r;
     if (j->ctl->options.past_run != 0 && json_object_get(reply, "run") == NULL)
         return err_set(err, -ENOTSUP, "the leader's fleetd is too old for --run; upgrade it");
-    if (j->cursor[0] == '\0') /* In the first answer. */
+    if (!j->has_answer)
         ctl_note_left_out(reply);
+    j->has_answer = true;
     if (j->since_usec == 0)
         j->since_usec = ctl_api_number(reply, "askedUsec");
     if (j->not_asked == NULL)
@@ -221,13 +230,13 @@ static int compare_lines(const void *a, const void *b)
     return x->order < y->order ? -1 : 1;
 }
 
-/* Prints the entries that are complete, ordered by time, but only the last 'most'. */
-static void print_held(struct journal *j, size_t most)
+/* Removes the entries that are complete from j->held, and returns them ordered by time. */
+static json_t *take_ready(struct journal *j)
 {
     const size_t count = json_array_size(j->held);
     _cleanup_(freep) struct line *lines = xcalloc(count, sizeof *lines);
-    json_t *rest = json_array();
-    size_t ready = 0;
+    json_t *taken = json_array(), *rest = json_array();
+    size_t ready = 0, whole;
 
     for (size_t i = 0; i < count; i++) {
         json_t *entry = json_array_get(j->held, i);
@@ -239,12 +248,37 @@ static void print_held(struct journal *j, size_t most)
     }
     if (ready > 1)
         qsort(lines, ready, sizeof *lines, compare_lines);
-    for (size_t i = ready > most ? ready - most : 0; i < ready; i++)
-        journal_line_print(lines[i].entry, j->output);
-    j->printed = j->printed || ready > 0;
+    /* The next answer has the rest of an unfinished line. */
+    for (whole = ready; j->more && whole > 0 && ready - whole < UNIT_LOG_PIECES_MAX; whole--)
+        if (!journal_view_is_partial(lines[whole - 1].entry))
+            break;
+    for (size_t i = 0; i < whole; i++)
+        json_array_append(taken, (json_t *)lines[i].entry);
+    for (size_t i = whole; i < ready; i++)
+        json_array_insert(rest, i - whole, (json_t *)lines[i].entry);
     json_decref(j->held);
     j->held = rest;
+    return taken;
+}
+
+/* Prints the lines that are complete, but only the last 'most'. */
+static void print_held(struct journal *j, size_t most)
+{
+    _cleanup_(json_decrefp) json_t *entries = take_ready(j), *lines = journal_view_lines(&j->view, entries);
+    const size_t count = json_array_size(lines);
+
+    for (size_t i = count > most ? count - most : 0; i < count; i++)
+        journal_line_print(json_array_get(lines, i), j->output, j->names_services);
+    j->printed = j->printed || count > 0;
     fflush(stdout);
+}
+
+/* Does not wait for any further entries. */
+static void print_rest(struct journal *j, size_t most)
+{
+    j->safe_usec = UINT64_MAX;
+    j->more = false;
+    print_held(j, most);
 }
 
 /* Reads until there is an answer. Entries that wait for earlier ones of other machines are printed before:
@@ -259,8 +293,7 @@ static int read_patiently(struct journal *j, size_t lines, uint64_t wait_ms, str
 
         if (r == 0)
             return 0;
-        j->safe_usec = UINT64_MAX;
-        print_held(j, SIZE_MAX);
+        print_rest(j, SIZE_MAX);
         if (ctl_api_is_transient(r) && retry.waits == 0)
             print_error("%s (retrying for %d s)", err_text(&why, r), RETRY_TIMEOUT_MS / 1000);
         if (!ctl_api_is_transient(r) || retry_wait(&retry, r) < 0)
@@ -283,17 +316,71 @@ static int read_all(struct journal *j, struct err *err)
     return r;
 }
 
-/* Reads the last lines, with several requests if necessary. */
-static int read_last(struct journal *j, size_t lines, struct err *err)
+static size_t count_finished(const struct journal *j)
 {
-    int r = read_round(j, lines, 0, err);
+    size_t count = 0;
 
-    while (r == 0 && j->more && json_array_size(j->held) < lines * (j->machines > 0 ? j->machines : 1)) {
+    JSON_FOREACH (entry, j->held)
+        count += j->view.is_raw || !journal_view_is_partial(entry);
+    return count;
+}
+
+/* Reads the last entries, with several requests if necessary. */
+static int read_last_entries(struct journal *j, size_t count, struct err *err)
+{
+    int r = read_round(j, count, 0, err);
+
+    while (r == 0 && j->more && count_finished(j) < count * (j->machines > 0 ? j->machines : 1) &&
+           json_array_size(j->held) < count * (j->machines > 0 ? j->machines : 1) * UNIT_LOG_PIECES_MAX) {
         const size_t before = json_array_size(j->held);
 
-        r = read_round(j, lines, 0, err);
+        r = read_round(j, count, 0, err);
         if (r == 0 && json_array_size(j->held) == before)
             break;
+    }
+    return r;
+}
+
+static size_t count_lines(const struct journal *j, const json_t *entries)
+{
+    _cleanup_(journal_view_done) struct journal_view view = j->view;
+    _cleanup_(json_decrefp) json_t *lines = NULL;
+
+    view.originals = (struct log_originals){0};
+    lines = journal_view_lines(&view, entries);
+    return json_array_size(lines);
+}
+
+/* Whether a machine has sent all 'asked' entries, but they have too few lines. A host before 3.3 does that.
+ */
+static bool lacks_lines(const struct journal *j, size_t asked, size_t lines)
+{
+    _cleanup_(json_decrefp) json_t *by_machine = json_object();
+    const char *id;
+    json_t *entries;
+
+    JSON_FOREACH (entry, j->held) {
+        id = ctl_api_text(entry, "_MACHINE_ID");
+        if (json_object_get(by_machine, id) == NULL)
+            json_object_set_new(by_machine, id, json_array());
+        json_array_append(json_object_get(by_machine, id), (json_t *)entry);
+    }
+    json_object_foreach (by_machine, id, entries)
+        if (json_array_size(entries) >= asked && count_lines(j, entries) < lines)
+            return true;
+    return false;
+}
+
+static int read_last(struct journal *j, size_t lines, struct err *err)
+{
+    size_t asked = lines;
+    int r = read_last_entries(j, asked, err);
+
+    while (r == 0 && asked < LINES_MAX && lacks_lines(j, asked, lines)) {
+        asked = MIN(asked * WIDENING, LINES_MAX);
+        json_array_clear(j->held);
+        j->cursor[0] = '\0';
+        r = read_last_entries(j, asked, err);
     }
     return r;
 }
@@ -339,7 +426,8 @@ static void say_not_asked(const struct journal *j, size_t lines)
             newer += until_usec > 0 && journal_line_usec(entry) > (uint64_t)until_usec;
         if (newer < lines)
             print_error("Unit %s was on %s%s%s; its entries there are not shown: %s",
-                        ctl_api_text(machine, "name"), hostname[0] != '\0' ? hostname : id,
+                        ctl_api_text(machine, "name"),
+                        hostname[0] != '\0' ? hostname : ctl_hostname(j->ctl, id),
                         until[0] != '\0' ? " until " : "", until, ctl_api_text(machine, "error"));
     }
 }
@@ -353,10 +441,22 @@ static bool lacks_past_machine(const struct journal *j)
     return false;
 }
 
+static struct journal_view view_of(const struct journal_query *query, enum output_mode output)
+{
+    return (struct journal_view){.priorities = (unsigned)ctl_api_number(query->search, "priorities"),
+                                 .is_raw = output == OUTPUT_JSON || output == OUTPUT_JSON_PRETTY,
+                                 .shows_routine = query->shows_routine,
+                                 .has_gaps = json_object_get(query->search, "pattern") != NULL,
+                                 .keeps_colours = true};
+}
+
 int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
 {
+    const enum output_mode output = query->as_text ? OUTPUT_TEXT : ctl->options.output;
     _cleanup_(journal_done) struct journal j = {.ctl = ctl,
-                                                .output = query->as_text ? OUTPUT_TEXT : ctl->options.output,
+                                                .output = output,
+                                                .view = view_of(query, output),
+                                                .names_services = query->names_services,
                                                 .units = query->units,
                                                 .search = query->search,
                                                 .machine_id = query->machine_id,
@@ -381,8 +481,7 @@ int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
     if (r == 0 && j.machines == 0)
         return ctl_error("Unit %s does not appear to be running.", first);
     if (r == 0) {
-        j.safe_usec = UINT64_MAX;
-        print_held(&j, query->all ? SIZE_MAX : lines);
+        print_rest(&j, query->all ? SIZE_MAX : lines);
         if (!j.printed && !ctl->options.follow && j.reached > 0)
             print_error("-- No entries --");
         if (ctl->options.follow)

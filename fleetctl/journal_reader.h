@@ -21,7 +21,9 @@ struct journal_query {
     bool all; /* All entries instead of the last 'lines'; needs 'search'. */
     /* If there is no such journal, the result is CTL_EXIT_NO_UNIT, and the caller says why. */
     bool may_be_absent;
-    bool as_text; /* Ignore --output, which is about the command's own result. */
+    bool shows_routine;  /* Also Podman's events, and the lines that it repeats. */
+    bool names_services; /* As in journal_line_print(). */
+    bool as_text;        /* Ignore --output, which is about the command's own result. */
 };
 
 /* The options --output, --follow and --run apply. Prints errors, too. Returns an enum ctl_exit. */

@@ -85,6 +85,7 @@ static const struct row {
      "select units with this label; if repeated, with all these labels"},
     {"failed", 0, BOOL, FIELD(failed), NULL, "list only failed units"},
     {"all", 'a', BOOL, FIELD(all), NULL, "list all units (the default)"},
+    {"all", 'a', BOOL, FIELD(all), NULL, "also show Podman's events and repetitions", .variant = "journal"},
     {"all", 'a', BOOL, FIELD(all), NULL, "also list the data of destroyed units", .variant = "list-data"},
     {"signal", 's', TEXT, FIELD(signal), "SIGNAL", "send this signal: HUP, SIGUSR1, 9 (default TERM)"},
     {"kill-whom", 0, TEXT, FIELD(whom), "WHOM", "signal these processes: main, control or all (the default)"},

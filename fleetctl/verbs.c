@@ -179,7 +179,7 @@ const struct verb verbs[] = {
      "default, or with --since or --until all entries of that period.",
      0, ANY, NULL,
      "lines follow output:journal since until priority grep pager-end catalog unit:journal run machine label "
-     "sudo ssh-port:unlisted",
+     "all:journal sudo ssh-port:unlisted",
      .run = verb_journal, .examples = {"journal -f shop/", "journal --since=-1h -p err db"}},
     {"kill", VERBS_UNITS, "UNIT|PATTERN...", "Send a signal to the processes of units",
      "Acts on every machine that has the units. Their desired state does not change, so Restart= still "

@@ -13,11 +13,13 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/host_findings.h \
 	protocol/lease_stops.h \
 	protocol/limits.h \
+	protocol/log_text.c protocol/log_text.h \
 	protocol/message.h \
 	protocol/service_ranges.c protocol/service_ranges.h \
 	protocol/metrics_port.h \
 	protocol/pipe.h \
 	protocol/port_check.h \
+	protocol/unit_log.c protocol/unit_log.h \
 	protocol/url_probe.h \
 	protocol/move_task.h \
 	protocol/private_ports.c protocol/private_ports.h \

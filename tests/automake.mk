@@ -17,7 +17,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
 	tests/fuzz/fuzz-checkout tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
-	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
+	tests/fuzz/fuzz-log-text tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-build tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url tests/fuzz/fuzz-visit
 if FUZZ

@@ -95,7 +95,7 @@ paths:
           description: >-
             With cursor; at most 30000. The request blocks until there is a new entry, the unit moves, a machine has been unreachable
             for 2 seconds, or the time is up.
-        - {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Also the fields that are not needed for display."}
+        - {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Also the fields and entries that are not needed for display, such as Podman's events."}
         - $ref: past
         - $ref: followSinceUsec
         - $ref: stale
@@ -146,7 +146,7 @@ components:
       name: lines
       in: query
       schema: {type: integer, default: 10}
-      description: The number of the newest journal entries of each machine; at most 10000.
+      description: The number of the newest lines of each machine; at most 10000. A long line of a container has several entries.
     past: {name: past, in: query, schema: {type: string, enum: ["yes"]}, description: "Also reads the machines that the unit has left."}
     followSinceUsec:
       name: followSinceUsec

@@ -8,6 +8,7 @@
 #include "base/times.h"
 #include "fleetctl/client/api.h"
 #include "fleetctl/dashboard/routes.h"
+#include "fleetctl/output/journal_view.h"
 
 #define API_PREFIX "/fleet/v1/"
 #define JSON_TYPE  "application/json"
@@ -128,6 +129,23 @@ static uint64_t take_wait(json_t *body)
     return (uint64_t)wait_ms;
 }
 
+/* Replaces the entries in a reply of POST /journals by the lines that "fleetctl journal" shows. Takes over
+ * 'reply'. */
+static struct dashboard_reply show_lines(struct dashboard_reply reply, const json_t *search)
+{
+    _cleanup_(journal_view_done) struct journal_view view = {
+        .priorities = (unsigned)ctl_api_number(search, "priorities"),
+        .shows_routine = streq(ctl_api_text(search, "fields"), "all"),
+        .has_gaps = ctl_api_text(search, "pattern")[0] != '\0'};
+    _cleanup_(json_decrefp) json_t *page = reply.text != NULL ? json_loads(reply.text, 0, NULL) : NULL;
+
+    if (json_object_get(page, "entries") == NULL)
+        return reply;
+    json_object_set_new(page, "entries", journal_view_lines(&view, json_object_get(page, "entries")));
+    free(reply.text);
+    return dashboard_reply_json(reply.status, page);
+}
+
 static struct dashboard_reply pass(const struct dashboard *dashboard, const struct dashboard_request *request,
                                    json_t *body)
 {
@@ -149,6 +167,8 @@ static struct dashboard_reply pass(const struct dashboard *dashboard, const stru
     if (access == DASHBOARD_CHANGES && json_is_object(json_object_get(body, "source")))
         json_object_set_new(json_object_get(body, "source"), "login", json_string(dashboard->user));
     call.path = target.text;
+    if (streq(path, "journals"))
+        return show_lines(dashboard_upstream_pass(dashboard->upstream, &call), body);
     return dashboard_upstream_pass(dashboard->upstream, &call);
 }
 

@@ -7,12 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
+#include "fleetctl/client/api.h"
 #include "fleetctl/output/output.h"
+#include "protocol/log_text.h"
+#include "units/prepare/rules.h"
 
 uint64_t journal_line_usec(const json_t *entry)
 {
@@ -28,51 +32,33 @@ static const json_t *first_of(const json_t *value)
                                                                               : value;
 }
 
-/* Removes escape sequences, for colours and others (ECMA-48's CSI), like journalctl. */
-static size_t strip_colours(char *text, size_t size)
-{
-    size_t kept = 0, i = 0;
-
-    while (i < size) {
-        if (text[i] != '\033' || i + 1 >= size || text[i + 1] != '[') {
-            text[kept++] = text[i++];
-            continue;
-        }
-        for (i += 2; i < size && text[i] >= 0x20 && text[i] <= 0x3f; i++)
-            ;
-        i++; /* The final byte. */
-    }
-    return kept;
-}
-
-/* Describes binary data like journalctl. */
-static char *bytes_text(const json_t *bytes)
-{
-    const size_t count = json_array_size(bytes);
-    _cleanup_(freep) char *text = xmalloc(count + 1);
-    size_t size;
-
-    for (size_t i = 0; i < count; i++)
-        text[i] = (char)json_integer_value(json_array_get(bytes, i));
-    size = strip_colours(text, count);
-    text[size] = '\0';
-    return utf8_is_printable(text, size) ? TAKE_PTR(text) : xasprintf("[%zuB blob data]", count);
-}
-
-/* Returns a field as text; NULL: there is none. The caller owns it. */
-static char *field_text(const json_t *entry, const char *name)
+bool journal_line_add_field(const json_t *entry, const char *name, struct strbuf *to)
 {
     const json_t *value = first_of(json_object_get(entry, name));
 
-    if (json_is_array(value))
-        return bytes_text(value);
-    if (json_is_null(value))
-        return xstrdup("[too large]");
-    if (!json_is_string(value))
+    if (json_is_string(value))
+        strbuf_add_bytes(to, json_string_value(value), json_string_length(value));
+    else if (json_is_null(value))
+        strbuf_add(to, "[too large]");
+    JSON_FOREACH (byte, value)
+        strbuf_add_bytes(to, &(char){(char)json_integer_value(byte)}, 1);
+    return value != NULL;
+}
+
+/* Returns a field as text; NULL: there is none. The caller owns it. */
+static char *field_text(const json_t *entry, const char *name, bool keeps_colours)
+{
+    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+
+    if (!journal_line_add_field(entry, name, &bytes))
         return NULL;
-    if (!utf8_is_printable(json_string_value(value), json_string_length(value)))
-        return xasprintf("[%zuB blob data]", json_string_length(value));
-    return xstrdup(json_string_value(value));
+    return log_text(bytes.text ?: "", bytes.size, keeps_colours);
+}
+
+bool journal_line_has_colours(void)
+{
+    return isatty(STDOUT_FILENO) && streq(getenv("NO_COLOR") ?: "", "") &&
+           !streq(getenv("TERM") ?: "", "dumb");
 }
 
 void journal_line_print_time(uint64_t usec, enum output_mode mode)
@@ -96,51 +82,53 @@ void journal_line_print_time(uint64_t usec, enum output_mode mode)
 /* Returns a field as plain text, for use within a line. */
 static char *field_plain(const json_t *entry, const char *name)
 {
-    char *text = field_text(entry, name);
+    char *text = field_text(entry, name, false);
 
     if (text != NULL)
         utf8_make_plain(text);
     return text;
 }
 
-/* Prints the message without its final newline. Further lines are indented, so that they do not look like
- * entries. */
+/* Further lines are indented, so that they do not look like entries. */
 static void print_message(const char *message, int indent)
 {
-    const char *end = message + strlen(message) - str_has_suffix(message, "\n");
-    uint32_t rune;
-
-    for (size_t size; message < end; message += size) {
-        size = utf8_rune(message, end, &rune);
-        if (rune == '\n')
-            printf("\n%*s", indent, "");
-        else if (rune == '\t' || utf8_is_plain(rune))
-            fwrite(message, 1, size, stdout);
-        else
-            putchar(' ');
-    }
-    putchar('\n');
+    for (const char *end; (end = strchr(message, '\n')) != NULL; message = end + 1)
+        printf("%.*s\n%*s", (int)(end - message), message, indent, "");
+    puts(message);
 }
 
-static void print_short(const json_t *entry, enum output_mode mode)
+/* Returns "shop-web" for a line from a process of shop-web.service, or of its new copy; otherwise NULL. */
+static char *service_of(const json_t *entry)
+{
+    _cleanup_(freep) char *unit = field_plain(entry, "_SYSTEMD_UNIT");
+    const char *name = unit;
+
+    if (unit == NULL || !str_has_suffix(unit, ".service"))
+        return NULL;
+    if (str_has_prefix(name, HELPER_SURGE))
+        name += strlen(HELPER_SURGE);
+    else if (str_has_prefix(name, HELPER_PREPARE))
+        name += strlen(HELPER_PREPARE);
+    return xstrndup(name, (size_t)(strrchr(name, '.') - name));
+}
+
+static void print_short(const json_t *entry, const char *message, enum output_mode mode, bool names_service)
 {
     _cleanup_(freep) char *host = field_plain(entry, "_HOSTNAME"),
-                          *name = field_plain(entry, "SYSLOG_IDENTIFIER"), *pid = field_plain(entry, "_PID"),
-                          *message = field_text(entry, "MESSAGE");
+                          *name = names_service ? service_of(entry) : NULL,
+                          *pid = field_plain(entry, "_PID") ?: field_plain(entry, "SYSLOG_PID");
 
     if (name == NULL)
-        name = field_plain(entry, "_COMM");
-    if (pid == NULL)
-        pid = field_plain(entry, "SYSLOG_PID");
+        name = field_plain(entry, "SYSLOG_IDENTIFIER") ?: field_plain(entry, "_COMM");
     journal_line_print_time(journal_line_usec(entry), mode);
     printf(" %s %s", host != NULL ? host : "-", name != NULL ? name : "unknown");
     if (pid != NULL)
         printf("[%s]", pid);
     fputs(": ", stdout);
-    print_message(message != NULL ? message : "", 4);
+    print_message(message, 4);
 }
 
-void journal_line_print(const json_t *entry, enum output_mode mode)
+void journal_line_print(const json_t *entry, enum output_mode mode, bool names_service)
 {
     _cleanup_(freep) char *message = NULL;
 
@@ -148,7 +136,7 @@ void journal_line_print(const json_t *entry, enum output_mode mode)
     case OUTPUT_JSON: print_json(entry, JSON_COMPACT | JSON_SORT_KEYS); break;
     case OUTPUT_JSON_PRETTY: print_json(entry, JSON_INDENT(4) | JSON_SORT_KEYS); break;
     case OUTPUT_CAT:
-        message = field_text(entry, "MESSAGE");
+        message = field_text(entry, "MESSAGE", journal_line_has_colours());
         if (message != NULL)
             print_message(message, 0);
         break;
@@ -156,6 +144,9 @@ void journal_line_print(const json_t *entry, enum output_mode mode)
     case OUTPUT_SHORT:
     case OUTPUT_SHORT_ISO:
     case OUTPUT_SHORT_PRECISE:
-    case OUTPUT_SHORT_UNIX: print_short(entry, mode); break;
+    case OUTPUT_SHORT_UNIX:
+        message = field_text(entry, "MESSAGE", journal_line_has_colours());
+        print_short(entry, message ?: "", mode, names_service);
+        break;
     }
 }

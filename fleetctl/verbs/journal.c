@@ -171,8 +171,6 @@ static int read_search(struct journal *j, bool all, struct err *err)
         json_object_set(j->search, "follow", j->patterns);
     if (o->past_run != 0)
         json_object_set_new(j->search, "run", json_integer(o->past_run));
-    if (o->output == OUTPUT_JSON || o->output == OUTPUT_JSON_PRETTY)
-        json_object_set_new(j->search, "fields", json_string("all"));
     if (o->grep != NULL)
         json_object_set_new(j->search, "pattern", json_string(o->grep));
     r = add_moment(j->search, "sinceUsec", "--since", o->since, err);
@@ -215,6 +213,8 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
                                      .machine_name = machine,
                                      .lines = lines,
                                      .all = all,
+                                     .shows_routine = o->all,
+                                     .names_services = json_object_size(ctl->applications) > 0,
                                      .may_be_absent = j.has_missing || j.templates == j.units.count});
     if (j.has_missing)
         return CTL_EXIT_NO_UNIT;

@@ -21,7 +21,7 @@
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/output/amount.h"
 #include "fleetctl/output/job_run.h"
-#include "fleetctl/output/journal_line.h"
+#include "fleetctl/output/journal_view.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
@@ -314,8 +314,7 @@ static void print_journal(const json_t *machine)
 
     if (json_array_size(journal) > 0)
         putchar('\n');
-    JSON_FOREACH (entry, journal)
-        journal_line_print(entry, OUTPUT_SHORT);
+    journal_view_print(journal, SIZE_MAX);
     if (error[0] != '\0')
         print_error("Warning: %s", error);
 }
@@ -369,8 +368,7 @@ static void print_run_journal(struct ctl *ctl, const char *name, json_int_t numb
     }
     if (json_array_size(json_object_get(reply, "entries")) > 0)
         putchar('\n');
-    JSON_FOREACH (entry, json_object_get(reply, "entries"))
-        journal_line_print(entry, OUTPUT_SHORT);
+    journal_view_print(json_object_get(reply, "entries"), SIZE_MAX);
     JSON_FOREACH (machine, json_object_get(reply, "machines"))
         if (ctl_api_text(machine, "error")[0] != '\0')
             print_error("Warning: the run's journal is on %s: %s", ctl_api_text(machine, "hostname"),

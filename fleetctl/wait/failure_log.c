@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/journal_reader.h"
-#include "fleetctl/output/journal_line.h"
+#include "fleetctl/output/journal_view.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/failed_run.h"
 
@@ -71,13 +71,11 @@ void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *ma
 {
     const json_int_t since_usec = ctl_api_number(revision, "created") * 1000;
     _cleanup_(json_decrefp) json_t *entries = failed_run_entries(ctl, unit, machine_id, since_usec);
-    const size_t count = json_array_size(entries);
 
     print_heading(ctl, unit, machine_id);
-    for (size_t i = count > LINES ? count - LINES : 0; i < count; i++)
-        journal_line_print(json_array_get(entries, i), OUTPUT_TEXT);
+    journal_view_print(entries, LINES);
     fflush(stdout);
-    if (count > 0)
+    if (entries != NULL)
         return;
     /* Only a rollout that was not rolled back lists its instances, each with the machine of its new copy. */
     JSON_FOREACH (instance, json_object_get(revision, "units"))

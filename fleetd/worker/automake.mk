@@ -27,6 +27,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/queries/connect.c fleetd/worker/queries/connect.h \
 	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
+	fleetd/worker/queries/log_lookup.c fleetd/worker/queries/log_lookup.h \
 	fleetd/worker/queries/output_origin.c fleetd/worker/queries/output_origin.h \
 	fleetd/worker/queries/podman_state.c fleetd/worker/queries/podman_state.h \
 	fleetd/worker/queries/run_streams.c fleetd/worker/queries/run_streams.h \

@@ -50,6 +50,7 @@ import test_issuer
 import test_labels
 import test_laptop
 import test_lists
+import test_logs
 import test_membership
 import test_mirrors
 import test_plan
@@ -585,11 +586,11 @@ def test_journal(b: Bench) -> None:
         b.fake.journals["a.service"] = [answer]
         return b.expect(["journal", *args, "a"], 0, None, "")[1]
 
-    blob = "[6B blob data]\n"
+    blob = "r\ufffd\n"
     head = "Jan 01 00:00:0{} node1 sh[7]: "
     assert journal() == (head.format(1) + "one\n" + head.format(2) + "two\n    lines\n" + head.format(3) + blob +
-                         head.format(4) + "red\n" + head.format(5) + "[too large]\n" + head.format(6) + "[3B blob data]\n")
-    assert journal("-o", "cat") == "one\ntwo\nlines\n" + blob + "red\n[too large]\n[3B blob data]\n"
+                         head.format(4) + "red\n" + head.format(5) + "[too large]\n" + head.format(6) + "a b\n")
+    assert journal("-o", "cat") == "one\ntwo\nlines\n" + blob + "red\n[too large]\na b\n"
     b.fake.journals["a.service"] = [dict(answer, entries=[dict(entry(1000000, "a\u202eb\tc"), SYSLOG_IDENTIFIER="x\nJan 01 y")])]
     b.expect(["journal", "a"], 0, "Jan 01 00:00:01 node1 x Jan 01 y[7]: a b\tc\n", "")
     assert journal("-o", "short-iso", "-n", "1").startswith("1970-01-01T00:00:06+0000 node1 sh[7]: ")
@@ -1479,7 +1480,7 @@ def main() -> int:
                test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
                test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions,
                test_compose_apply, test_compose_edits, test_compose_messages, test_convert_running, test_laptop, test_restore_plan,
-               test_compose_reach, test_releases, test_urls)
+               test_compose_reach, test_logs, test_releases, test_urls)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

@@ -90,14 +90,15 @@ def test_journal_of_a_unit_elsewhere(cluster: Cluster) -> None:
     wait_until(lambda: two.journal("log.service", 5), 20, "the last line to be in the journal",
                accept=lambda text: "blob data" in text)
     text = cluster.ctl(three, "journal", "--lines=3", "-o", "cat", "log").stdout
-    assert text == "line 3000\nred\n[6B blob data]\n", text
+    assert text == "line 3000\nred\nodd  \ufffd\n", text
     # More than fits one answer comes in several.
     lines = cluster.ctl(one, "journal", "-n", "3002", "--output", "cat", "log").stdout.splitlines()
-    assert lines == [f"line {number}" for number in range(1, 3001)] + ["red", "[6B blob data]"]
+    assert lines == [f"line {number}" for number in range(1, 3001)] + ["red", "odd  \ufffd"]
     entry = json.loads(cluster.ctl(one, "journal", "-n1", "-o", "json", "log").stdout)
     assert bytes(entry["MESSAGE"]) == b"odd \001\377" and entry["_SYSTEMD_UNIT"] == "log.service"
     assert entry["_MACHINE_ID"] == two.machine_id and entry["_TRANSPORT"] == "stdout"
     same = two.run(["journalctl", "-u", "log.service", "-n", "20", "--no-pager", "-q"]).stdout
+    same = same.replace("[6B blob data]", "odd  \ufffd")
     assert cluster.ctl(one, "journal", "-n", "20", "--sudo", "--ssh-port=2222", "log").stdout == same
     unknown = cluster.ctl(one, "journal", "nosuch", check=False)
     assert (unknown.returncode, unknown.stderr) == (4, "Unit nosuch.service does not exist.\n")

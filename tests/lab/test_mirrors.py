@@ -207,7 +207,7 @@ def test_a_removed_home_keeps_its_name(cluster: Cluster) -> None:
     spare.systemctl("restart", "fleetd")
     join(cluster, spare, token_of(cluster, member=mirror), mirror.ip)
     assert f"Machine: {home.name} ({home.machine_id[:8]})\n" in ask(cluster, "--hostnames", "status", "job")
-    assert "machine.removed" not in ctl(cluster, "events", f"--machine={home.name}", says="machine.joined")
+    assert home.machine_id not in ctl(cluster, "events", "-o", "json", f"--machine={home.name}", says=spare.machine_id)
 
 
 @lab_test(tier="long", hosts=3, deadline_s=600)

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/utf8.h"
+#include "protocol/log_text.h"
 
 char *journal_field_text(sd_journal *journal, const char *field, size_t max)
 {
@@ -19,7 +20,7 @@ char *journal_field_text(sd_journal *journal, const char *field, size_t max)
 
     if (sd_journal_get_data(journal, field, &data, &size) < 0 || size < name_size)
         return NULL;
-    text = xstrndup((const char *)data + name_size, size - name_size);
+    text = log_text((const char *)data + name_size, size - name_size, false);
     if (strlen(text) > max)
         utf8_cut(text, max);
     utf8_make_plain(text);

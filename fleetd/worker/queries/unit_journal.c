@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <syslog.h>
 #include <systemd/sd-journal.h>
 #include <unistd.h>
 
@@ -16,20 +17,34 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/worker/queries/journal_entry.h"
+#include "fleetd/worker/queries/log_lookup.h"
 #include "fleetd/worker/queries/output_origin.h"
 #include "protocol/limits.h"
+#include "protocol/log_text.h"
 #include "units/prepare/rules.h"
 
 #define ANSWER_OVERHEAD (HOST_CURSOR_MAX * 2 + 256) /* The size of the answer without its entries. */
 #define OUTPUT_LINE_MAX (48u * 1024)                /* journald's LineMax= (journald.conf(5)). */
+#define PIECES_REACH    (4 * UNIT_LOG_PIECES_MAX)   /* Entries from the first piece of a line to its last. */
 #define ENTRIES_A_CHECK 32 /* The number of entries between two checks for timeout and cancelling. */
 
 /* The fields that are shown, and those that tell entries apart. The message comes first, so that it has
  * room. */
 static const char *const shown_fields[] = {
-    "MESSAGE",  "PRIORITY",      "SYSLOG_IDENTIFIER", "_COMM",
-    "_PID",     "SYSLOG_PID",    "_HOSTNAME",         "_MACHINE_ID",
-    "_BOOT_ID", "_SYSTEMD_UNIT", "INVOCATION_ID",     "_SYSTEMD_INVOCATION_ID",
+    "MESSAGE",
+    "PRIORITY",
+    "SYSLOG_IDENTIFIER",
+    "_COMM",
+    "_PID",
+    "SYSLOG_PID",
+    "_HOSTNAME",
+    "_MACHINE_ID",
+    "_BOOT_ID",
+    "_SYSTEMD_UNIT",
+    "INVOCATION_ID",
+    "_SYSTEMD_INVOCATION_ID",
+    "CONTAINER_ID",
+    "CONTAINER_PARTIAL_MESSAGE",
 };
 
 /* The fields of a line of output; of the time, see set_stamp(). */
@@ -44,6 +59,8 @@ struct reading {
     char *end;              /* See find_end(). */
     uint64_t searched_from; /* How far a search has come back in time; 0: to the end of the range. */
     struct output_origin origin;
+    struct log_lookup lookup;
+    size_t line_count; /* The whole lines in 'entries'. */
     bool more, full;
     bool has_foreign; /* A line with the identifier of the output was left out. */
     bool has_doubt;   /* Such a line may be the job's own. */
@@ -110,6 +127,12 @@ static int match_runs(sd_journal *journal, const struct unit_journal_query *quer
     return r;
 }
 
+/* Standard error of a container is stored as LOG_ERR, and counts as LOG_INFO. */
+static unsigned stored_priorities(unsigned priorities)
+{
+    return (priorities & 1u << LOG_INFO) != 0 ? priorities | 1u << LOG_ERR : priorities;
+}
+
 static int match_all(sd_journal *journal, const struct unit_journal_query *query)
 {
     int r = 0;
@@ -128,7 +151,7 @@ static int match_all(sd_journal *journal, const struct unit_journal_query *query
     if (r >= 0 && query->priorities != 0)
         r = sd_journal_add_conjunction(journal);
     for (unsigned i = 0; i < 8 && r >= 0; i++)
-        if ((query->priorities & 1u << i) != 0)
+        if ((stored_priorities(query->priorities) & 1u << i) != 0)
             r = journal_entry_match(journal, "PRIORITY", (const char[]){(char)('0' + i), '\0'});
     return r;
 }
@@ -152,19 +175,52 @@ static bool is_authentic(struct reading *reading)
            sd_journal_get_data(reading->journal, "_SYSTEMD_USER_UNIT", &data, &size) < 0;
 }
 
-/* Whether the present entry matches the search. */
-static bool is_wanted(struct reading *reading)
+/* A pattern may mean the bytes, or the text that a person sees. */
+static bool has_pattern(struct pattern *pattern, const struct log_entry *entry)
 {
-    const size_t name_size = strlen("MESSAGE=");
-    const void *data;
-    size_t size;
+    _cleanup_(freep) char *text = NULL;
+
+    if (pattern_matches(pattern, entry->message, entry->size))
+        return true;
+    text = log_text(entry->message, entry->size, false);
+    if (strlen(text) == entry->size && memcmp(text, entry->message, entry->size) == 0)
+        return false;
+    return pattern_matches(pattern, text, strlen(text));
+}
+
+/* Whether the pieces of a line count as one. A pattern chooses single pieces. */
+static bool has_whole_lines(const struct unit_journal_query *query)
+{
+    return query->pattern == NULL && !query->all_fields;
+}
+
+enum part {
+    PART_NONE,  /* The entry does not match the search. */
+    PART_PIECE, /* Its line continues in a later entry, so it does not count. */
+    PART_LINE,
+};
+
+/* What the present entry is in the answer. With all fields, the answer has the journal's entries, not lines.
+ */
+static enum part part_of(struct reading *reading)
+{
+    const struct unit_journal_query *query = reading->query;
+    _cleanup_(log_copy_done) struct log_copy copy = {0};
 
     if (!is_authentic(reading))
-        return false;
-    if (reading->query->pattern == NULL)
-        return true;
-    return sd_journal_get_data(reading->journal, "MESSAGE", &data, &size) >= 0 && size >= name_size &&
-           pattern_matches(reading->query->pattern, (const char *)data + name_size, size - name_size);
+        return PART_NONE;
+    if (query->output != NULL)
+        return PART_LINE;
+    log_copy_init(&copy, reading->journal);
+    if (query->priorities != 0 && (query->priorities & 1u << log_priority_of(&copy.entry)) == 0)
+        return PART_NONE;
+    if (query->pattern != NULL && !has_pattern(query->pattern, &copy.entry))
+        return PART_NONE;
+    if (query->all_fields)
+        return PART_LINE;
+    if (!log_lookup_is_shown(&reading->lookup, reading->journal, &copy.entry))
+        return PART_NONE;
+    return has_whole_lines(query) && log_is_partial(&copy.entry) ? PART_PIECE : PART_LINE;
 }
 
 /* Whether the present entry was written before 'usec'. */
@@ -293,16 +349,20 @@ static int read_entries(struct reading *reading, bool there)
     int r = there ? 1 : sd_journal_next(reading->journal);
 
     for (size_t i = 1; r > 0; i++) {
+        enum part part;
+
         if (query->until_usec > 0 && !is_before(reading, query->until_usec + 1))
             return 0;
-        if (json_array_size(reading->entries) >= query->lines) {
+        part = part_of(reading);
+        if (part != PART_NONE && reading->line_count >= query->lines) {
             reading->more = true;
             return 0;
         }
-        if (is_wanted(reading))
+        if (part != PART_NONE)
             r = add_entry(reading);
         if (r < 0 || reading->full)
             return r;
+        reading->line_count += part == PART_LINE;
         if (is_at(reading, reading->end)) {
             r = 0;
             break;
@@ -359,32 +419,77 @@ static int find_end(struct reading *reading)
     return r < 0 ? r : reading->end != NULL;
 }
 
-/* Goes back from the present entry to the first of the last ones that match the search, in at most half of
+static int go_to(struct reading *reading, const char *cursor)
+{
+    const int r = sd_journal_seek_cursor(reading->journal, cursor);
+
+    return r < 0 ? r : sd_journal_next(reading->journal);
+}
+
+/* Goes back from the present entry to the first piece of its line. A job's repetitions lie between the
+ * pieces. */
+static int go_to_first_piece(struct reading *reading)
+{
+    _cleanup_(freep) char *container = journal_entry_field(reading->journal, "CONTAINER_ID"), *first = NULL;
+    enum part part = PART_NONE;
+    int r;
+
+    if (container == NULL || !has_whole_lines(reading->query))
+        return 1;
+    r = sd_journal_get_cursor(reading->journal, &first);
+    for (size_t i = 0; r >= 0 && part != PART_LINE && i < PIECES_REACH; i++) {
+        r = sd_journal_previous(reading->journal);
+        if (r <= 0)
+            break;
+        part = part_of(reading);
+        if (part == PART_PIECE) {
+            free(TAKE_PTR(first));
+            r = sd_journal_get_cursor(reading->journal, &first);
+        }
+    }
+    return r < 0 ? r : go_to(reading, first);
+}
+
+/* Goes back from the present entry to the first of the last lines that match the search, in at most half of
  * the time. 0: no entry matches. */
 static int search_back(struct reading *reading)
 {
     const struct unit_journal_query *query = reading->query;
     const uint64_t now = now_ms(), half_ms = now + (query->give_up_ms - now) / 2;
-    size_t found = 0;
+    _cleanup_(freep) char *oldest = NULL;
+    size_t found = 0, pieces = 0;
     int r = 1;
 
     for (size_t i = 1; r > 0 && !is_before(reading, query->since_usec); i++) {
-        found += is_wanted(reading);
+        const enum part part = part_of(reading);
+
+        pieces = part == PART_LINE ? 0 : pieces + (part == PART_PIECE);
+        /* The newest line may be unfinished. */
+        if (part == PART_LINE || (part == PART_PIECE && (found == 0 || pieces % UNIT_LOG_PIECES_MAX == 0)))
+            found++;
         if (found >= query->lines)
-            return 1;
+            return go_to_first_piece(reading);
+        if (part != PART_NONE) {
+            free(TAKE_PTR(oldest));
+            sd_journal_get_cursor(reading->journal, &oldest);
+        }
         if (is_check_due(reading, i)) {
             if (is_cancelled(reading))
                 return -ECANCELED;
             if (now_ms() >= half_ms) {
                 sd_journal_get_realtime_usec(reading->journal, &reading->searched_from);
-                return 1;
+                break;
             }
         }
         r = sd_journal_previous(reading->journal);
     }
-    if (r == 0) /* The journal is still at the first entry. */
-        r = sd_journal_seek_head(reading->journal);
-    return r < 0 ? r : sd_journal_next(reading->journal);
+    if (r < 0)
+        return r;
+    if (oldest != NULL)
+        return go_to(reading, oldest);
+    free(reading->cursor);
+    reading->cursor = xstrdup(reading->end);
+    return 0;
 }
 
 static int read_last(struct reading *reading)
@@ -398,13 +503,8 @@ static int read_last(struct reading *reading)
         pass_entry(reading);
         return 0;
     }
-    if (query->pattern != NULL || query->since_usec > 0) {
-        r = search_back(reading);
-        return r <= 0 ? r : read_entries(reading, true);
-    }
-    if (query->lines > 1)
-        r = sd_journal_previous_skip(reading->journal, query->lines - 1);
-    return r < 0 ? r : read_entries(reading, true);
+    r = search_back(reading);
+    return r <= 0 ? r : read_entries(reading, true);
 }
 
 static int read_first(struct reading *reading)
@@ -423,10 +523,8 @@ static int read_first(struct reading *reading)
  * finds the next one itself. */
 static int go_behind(struct reading *reading)
 {
-    int r = sd_journal_seek_cursor(reading->journal, reading->cursor);
+    const int r = go_to(reading, reading->cursor);
 
-    if (r >= 0)
-        r = sd_journal_next(reading->journal);
     return r > 0 && is_at(reading, reading->cursor) ? sd_journal_next(reading->journal) : r;
 }
 
@@ -471,10 +569,8 @@ static int wait_for_change(struct reading *reading)
  * would grow old, and be deleted although no line is lost. */
 static int check_place(struct reading *reading, char **ret)
 {
-    int r = sd_journal_seek_cursor(reading->journal, reading->cursor);
+    int r = go_to(reading, reading->cursor);
 
-    if (r >= 0)
-        r = sd_journal_next(reading->journal);
     if (r < 0)
         return r;
     reading->has_gap = r == 0 || !is_at(reading, reading->cursor);
@@ -557,6 +653,7 @@ int unit_journal_read(sd_journal *journal, const struct unit_journal_query *quer
     if (r >= 0 && reading.has_gap)
         json_object_set_new(*ret, "deletedLines", json_true());
     output_origin_done(&reading.origin);
+    log_lookup_done(&reading.lookup);
     json_decref(reading.entries);
     free(reading.cursor);
     free(reading.end);

@@ -22,7 +22,7 @@ struct unit_journal_query {
     char *const *streams; /* Further output of these runs (run_streams.h). */
     size_t stream_count;
     bool user;    /* The units belong to the user's service manager. */
-    size_t lines; /* The maximum number of entries. */
+    size_t lines; /* The maximum number of lines. A long line of a container has several entries. */
     const char
         *cursor; /* Reads the entries after this one; "": the last ones, or the first with 'oldest_first'. */
     bool oldest_first;       /* Without a cursor: begins with the oldest entry. */
@@ -33,7 +33,7 @@ struct unit_journal_query {
     uint64_t until_ms;       /* If there is no entry after the cursor, waits for one until then (now_ms()). */
     uint64_t give_up_ms;     /* When to return what was read so far. */
     size_t max_bytes;        /* The maximum size of the answer as text. */
-    bool all_fields;
+    bool all_fields;         /* Also all entries, not only those that a person sees (protocol/unit_log.h). */
     /* Only what the units have written to their standard output and error with this identifier, in whole
      * lines of journald (output_origin.h); NULL: everything of the units. */
     const char *output;

@@ -49,6 +49,7 @@ struct sd_journal {
     size_t
         read_to_end[FILES]; /* The file's number of lines when it was read to its end; NO_LINE: it was not. */
     char data[32];
+    bool has_field; /* The enumeration of the fields has not ended. */
 };
 
 static unsigned chance(struct sd_journal *journal, unsigned below)
@@ -182,6 +183,19 @@ int sd_journal_get_data(sd_journal *journal, const char *field, const void **dat
     *size = (size_t)snprintf(journal->data, sizeof journal->data, "MESSAGE=%zu", journal->at);
     *data = journal->data;
     return 0;
+}
+
+void sd_journal_restart_data(sd_journal *journal)
+{
+    journal->has_field = true;
+}
+
+int sd_journal_enumerate_available_data(sd_journal *journal, const void **data, size_t *size)
+{
+    if (!journal->has_field)
+        return 0;
+    journal->has_field = false;
+    return sd_journal_get_data(journal, "MESSAGE", data, size) == 0;
 }
 
 int sd_journal_get_realtime_usec(sd_journal *journal, uint64_t *ret)

@@ -12,11 +12,10 @@ const UNITS_MAX = 128;
 const PATTERN = /[*/]$/;
 export const WARNINGS_AND_WORSE = 0b11111;
 
-// eslint-disable-next-line no-control-regex -- A terminal would act on these; the page drops them.
-const CONTROLS = /\u001b\[[0-?]*[ -/]*[@-~]|[\u0000-\u0008\u000b-\u001f\u007f\u202a-\u202e\u2066-\u2069]/g;
+// eslint-disable-next-line no-control-regex -- fleetctl makes a message text, but not the other fields.
+const CONTROLS = /[\u0000-\u0008\u000b-\u001f\u007f\u202a-\u202e\u2066-\u2069]/g;
 // HAProxy's frame around the line of a slow request (examples/publish/bin/configure).
 const SLOW_REQUEST = /^\[debug\] slow: type=str <(.*)>$/;
-const PODMAN_EVENT = /^\d{4}-\d\d-\d\d [\d:.]+ [+-]\d{4} \S+ (m=\S+ )?(container|image|pod|volume|network|secret|system) /;
 
 /** @typedef {{number: number, time: string, source: string, isOwn: boolean, priority: number, text: string}} Line */
 
@@ -32,16 +31,12 @@ export function fieldText(value) {
 
 /** @param {Record<string, JournalValue>} entry */
 export function messageOf(entry) {
-  return fieldText(entry.MESSAGE).replace(CONTROLS, "").trimEnd();
+  return fieldText(entry.MESSAGE).trimEnd();
 }
 
-/**
- * Whether Podman only records a step of a container, or prints its ID. Podman's errors are no such lines.
- * @param {Record<string, JournalValue>} entry
- */
-export function isPodmanEvent(entry) {
-  if (entry.SYSLOG_IDENTIFIER === "podman") return PODMAN_EVENT.test(messageOf(entry));
-  return (entry._COMM ?? "podman") === "podman" && /^[0-9a-f]{64}$/.test(messageOf(entry));
+/** @param {Record<string, JournalValue>} entry */
+function isFromPodman(entry) {
+  return [entry._COMM, entry.SYSLOG_IDENTIFIER].some((name) => name === "podman" || name === "conmon");
 }
 
 export class Journal {
@@ -50,7 +45,7 @@ export class Journal {
   /** @type {string[]} What the lines may lack, and why. */
   gaps = [];
   showsPodman = false;
-  /** Whether Podman has written event lines. */
+  /** Whether the lines are a container's. */
   hasPodman = false;
 
   #name;
@@ -87,14 +82,15 @@ export class Journal {
     const { machineID, ...search } = this.#search;
     /** @type {JournalPage} */
     const page = await post(`journals${queryString({ past: "yes", followSinceUsec: askedUsec, machineID })}`,
-      { ...search, units: units.slice(0, UNITS_MAX), follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
+      { ...search, fields: this.showsPodman ? "all" : undefined,
+        units: units.slice(0, UNITS_MAX), follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
     this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec, followed: page.followed };
-    const entries = (page.entries ?? []).filter((entry) => this.showsPodman || !isPodmanEvent(entry));
-    this.hasPodman ||= page.entries?.some(isPodmanEvent) ?? false;
+    const entries = page.entries ?? [];
+    this.hasPodman ||= entries.some(isFromPodman);
     const lines = [...this.lines, ...entries.map((entry) => this.#line(entry, page))];
     this.lines = search.oldestFirst ? lines.slice(0, this.#size) : lines.slice(-this.#size);
     this.gaps = [...(page.machines ?? []), ...(page.notAsked ?? [])]
-      .flatMap(({ hostname, error }) => (error ? [`${hostname}: ${error}`] : []));
+      .flatMap(({ hostname, machineID, error }) => (error ? [`${hostname ?? machineID?.slice(0, 8)}: ${error}`] : []));
     if (page.machinesLeftOut) this.gaps.push(`${count(page.machinesLeftOut, "more machine")}: choose one instance`);
     if (page.unitsLeftOut || units.length > UNITS_MAX) this.gaps.push("further instances: choose one instance");
     return this;

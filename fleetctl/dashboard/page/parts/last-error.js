@@ -3,7 +3,7 @@
 
 /** @import { JournalPage, JournalValue, Placed } from "../types.js" */
 import { post, queryString } from "../core/api.js";
-import { fieldText, isPodmanEvent, messageOf } from "./journal.js";
+import { fieldText, messageOf } from "./journal.js";
 
 const SEARCHED_LINES = 50;
 const WARNINGS = 1 << 4;
@@ -16,7 +16,7 @@ const ERROR = /^(?!\s).*(error|fatal|panic|exception|emerg|fail|cannot|denied|re
 function isProgramLine(entry) {
   // conmon passes on a container's output under the container's name, and warns under its own.
   const isHelper = entry.SYSLOG_IDENTIFIER === "conmon" || [entry.SYSLOG_IDENTIFIER, entry._COMM].includes("fleet-health");
-  return entry._SYSTEMD_UNIT !== "init.scope" && !isHelper && !isPodmanEvent(entry) && messageOf(entry) !== "";
+  return entry._SYSTEMD_UNIT !== "init.scope" && !isHelper && messageOf(entry) !== "";
 }
 
 /**

@@ -14,7 +14,7 @@ import { badge, toneOf } from "../parts/states.js";
 import { placementTab } from "./unit-placement.js";
 
 const LINES = 12;
-const LINES_READ = 60; // Podman's events are among them.
+const LINES_READ = 60; // A host before 3.3 counts Podman's events, too.
 
 /** @param {string} state */
 function hasCrashed(state) {
