@@ -31,7 +31,7 @@
 #define OPTIONS_GLOBAL                                                                       \
     OPTIONS_SHORT_HELP                                                                       \
     " cluster ca-file cert-file key-file ssh-username ssh-timeout strict-host-key-checking " \
-    "known-hosts-file no-pager driver etcd-key-prefix experimental-api"
+    "known-hosts-file hostnames no-pager driver etcd-key-prefix experimental-api"
 
 enum tristate {
     TRISTATE_UNSET,

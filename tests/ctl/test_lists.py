@@ -38,6 +38,7 @@ def test_a_terminal_names_machines_by_host_name(b: Bench) -> None:
     b.fake.states = [{"name": "a.service", "machineID": NODE1, "systemdActiveState": "active", "systemdSubState": "running"}]
     b.file("a.service", SERVICE)
     assert on_terminal(b, "start", "a")[0] == ["Unit a.service launched on node1"]
+    b.expect(["restart", "a"], 0, "Unit a.service launched on node1\n", None, env={"FLEETCTL_HOSTNAMES": "true"})
     assert on_terminal(b, "list-units")[0] == ["UNIT       MACHINE  ACTIVE  SUB", "a.service  node1    active  running"]
     assert f"{NODE1}/10.0.0.1" in on_terminal(b, "list-units", "--full")[0][1]
     b.expect(["list-units", "--no-legend"], 0, "a.service\taaaaaaaa.../10.0.0.1\tactive\trunning\n", "")
