@@ -366,7 +366,8 @@ static bool lacks_lines(const struct journal *j, size_t asked, size_t lines)
         json_array_append(json_object_get(by_machine, id), (json_t *)entry);
     }
     json_object_foreach (by_machine, id, entries)
-        if (json_array_size(entries) >= asked && count_lines(j, entries) < lines)
+        if (json_array_size(entries) >= asked &&
+            count_lines(j, entries) < lines + journal_view_may_begin_in_line(entries))
             return true;
     return false;
 }

@@ -50,6 +50,18 @@ bool journal_view_is_partial(const json_t *json)
     return log_is_partial(&entry);
 }
 
+bool journal_view_may_begin_in_line(const json_t *entries)
+{
+    JSON_FOREACH (json, entries) {
+        _cleanup_(strbuf_done) struct strbuf bytes = {0};
+        const struct log_entry entry = read_entry(json, &bytes);
+
+        if (log_kind_of(&entry) == LOG_KIND_CONTAINER)
+            return entry.fields[LOG_FIELD_CONTAINER_ID] == NULL;
+    }
+    return false;
+}
+
 static bool is_selected(const struct journal_view *view, const struct log_entry *entry)
 {
     const bool has_priority = view->priorities == 0 || (view->priorities & 1u << log_priority_of(entry)) != 0;

@@ -27,5 +27,8 @@ json_t *journal_view_lines(struct journal_view *view, const json_t *entries);
 /* Whether the entry's line continues in a later one. */
 bool journal_view_is_partial(const json_t *entry);
 
+/* Whether a machine's last entries may begin with the end of a long line. A host before 3.3 counts pieces. */
+bool journal_view_may_begin_in_line(const json_t *entries);
+
 /* Prints the last 'most' lines of the entries in the short format. */
 void journal_view_print(const json_t *entries, size_t most);

@@ -42,10 +42,10 @@ ENTRIES = [
 LINES = ["Failed once", "ready", "a euro: €", "DEBUG", "Jan 01 00:00:01 node1 systemd[1]: Stopped", "Error: no space left"]
 
 
-def serve(b: Bench) -> None:
+def serve(b: Bench, entries: list[Json] = ENTRIES) -> None:
     def answer(search: Any) -> Json:
         mask = search.get("priorities") or 255
-        chosen = [one for one in ENTRIES if mask & 1 << int(one["PRIORITY"])]
+        chosen = [one for one in entries if mask & 1 << int(one["PRIORITY"])]
         return {"entries": chosen[-search["lines"]:], "machines": [{"machineID": MACHINES[0]["id"]}], "cursor": "c"}
 
     for name in ("shop-web.service", "shop-db.service"):
@@ -87,3 +87,8 @@ def test_logs_reach_the_dashboard_as_lines(b: Bench) -> None:
     with Dashboard(b).log_in() as dashboard:
         lines = dashboard.ask("POST", "/fleet/v1/journals", {"units": ["shop-web.service"], "lines": 200})[1]["entries"]
     assert [(line["MESSAGE"], line["PRIORITY"]) for line in lines] == list(zip(LINES, "466666")), lines
+
+
+def test_logs_of_an_older_host_begin_with_a_whole_line(b: Bench) -> None:
+    serve(b, [own(b"before\n"), own(b"a long "), own(b"line\n")])
+    assert journal(b, "-o", "cat", "-n1") == ["a long line"]
