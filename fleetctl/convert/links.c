@@ -120,10 +120,11 @@ void links_add_published(struct draft *d, struct node *item)
                    d->is_server ? ": for the other services, expose is enough" : "");
     if (address[0] != '\0' && draft_fleet_key(d, "MachineID") == NULL &&
         !matches_any(address, "0.0.0.0 127.* :: ::1 ?::? ?::1?"))
-        draft_note(d, can_stay(d) ? NOTE_WARNING : NOTE_BLOCKER, item->at,
-                   "ports: only a machine with the address %s can run %s: %s `MachineID=`, or remove the "
-                   "address from `PublishPort=`",
-                   address, d->node->key, can_stay(d) ? "keep" : "add");
+        draft_note(
+            d, can_stay(d) ? NOTE_WARNING : NOTE_BLOCKER, item->at,
+            "ports: only a machine with the address %s can run the service: %s `MachineID=`, or remove the "
+            "address from `PublishPort=`",
+            address, can_stay(d) ? "keep" : "add");
     else if (!p->is_direct && p->needs_proxies && matches_any(host, "80 443") &&
              !str_has_suffix(target, "/udp"))
         draft_note(
@@ -258,11 +259,13 @@ static void read_dependency(struct draft *d, struct node *item, bool is_entry)
             p, item->at,
             "the condition must be service_started, service_healthy or service_completed_successfully");
     else if (streq(condition, "service_healthy") && node_get(p, other->node, "healthcheck.test") == NULL &&
-             !docker_copy_health_check(other))
+             !docker_copy_health_check(other)) {
+        draft_name_note(d, "image-healthcheck");
         draft_note(d, NOTE_WARNING, item->at,
                    "service_healthy waits only for the start of %s, which has no healthcheck: copy that of "
                    "its image into the file" FOR_UNIT_FILES(", or convert where Docker has its container"),
                    name);
+    }
 }
 
 void links_read(struct draft *d)

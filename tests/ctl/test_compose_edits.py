@@ -149,9 +149,11 @@ def test_compose_application_of_3_2_is_unchanged(b: Bench) -> None:
 
 def test_compose_optional_password_needs_a_value_or_a_credential(b: Bench) -> None:
     secret = "Secret=shop-web.SMTP_PASSWORD,type=env,target=SMTP_PASSWORD"
+    cases: list[tuple[str, list[str], list[str]]] = [
+        ("", [], []), ("SMTP_PASSWORD=", [], ["Environment=SMTP_PASSWORD="]), ("SMTP_PASSWORD=s3cret", [], [secret]),
+        ("", ["shop-web.SMTP_PASSWORD"], [secret])]
     for environment in ("{SMTP_PASSWORD: }", "[SMTP_PASSWORD]"):
-        for env, credentials, lines in [("", [], []), ("SMTP_PASSWORD=", [], ["Environment=SMTP_PASSWORD="]),
-                                        ("SMTP_PASSWORD=s3cret", [], [secret]), ("", ["shop-web.SMTP_PASSWORD"], [secret])]:
+        for env, credentials, lines in cases:
             given(b, f"services: {{web: {{image: web, environment: {environment}}}}}", {".env": env},
                   {"/credentials": {"credentials": [{"name": name, "state": "set"} for name in credentials]}})
             b.fake.on("PUT", "/credentials/shop-web.SMTP_PASSWORD", json={})
@@ -183,10 +185,10 @@ def with_trial(b: Bench, text: str, reply: Json, responses: Mapping[str, Json] =
 
 def test_compose_service_without_a_machine_changes_nothing(b: Bench) -> None:
     why = "shop-web.service would have no machine: port 81/tcp is taken by other.service"
-    for options, action, is_refused in [([], "created", True), (["--force"], "created", False),
-                                        (["--no-block"], "created", False), ([], "changed", False)]:
+    for options, action, is_refused in [("", "created", True), ("--force", "created", False),
+                                        ("--no-block", "created", False), ("", "changed", False)]:
         with_trial(b, "services: {web: {image: web, ports: ['81:80']}}", {"unplaced": why, "action": action})
-        code, _, err = b.run("apply", *options, "shop/compose.yaml")
+        code, _, err = b.run("apply", *options.split(), "shop/compose.yaml")
         assert (changes(b) == []) == is_refused, (options, err)
         assert not is_refused or (code == 1 and f"Error: compose.yaml: line 1: service web: {why}" in err), err
 
@@ -206,10 +208,10 @@ def run_as(b: Bench, is_person: bool, *args: str) -> tuple[int, str]:
 
 def test_compose_missing_external_volume_is_named(b: Bench) -> None:
     text = "services: {db: {image: db, volumes: ['rows:/data', 'own:/own']}}\nvolumes: {rows: {external: true}, own: {}}"
-    for options, name, is_person, is_refused in [([], "rows", False, False), ([], "rows", True, True),
-                                                 (["--force"], "rows", True, False), (["--as=pr-1"], "pr-1-rows", True, False)]:
+    for options, name, is_person, is_refused in [("", "rows", False, False), ("", "rows", True, True),
+                                                 ("--force", "rows", True, False), ("--as=pr-1", "pr-1-rows", True, False)]:
         with_trial(b, text, {"absentData": [f"volume:{name}"]})
-        code, said = run_as(b, is_person, "apply", "--no-block", *options, "shop/compose.yaml")
+        code, said = run_as(b, is_person, "apply", "--no-block", *options.split(), "shop/compose.yaml")
         assert b.posted()[0]["units"][0]["expectedData"] == [f"volume:{name}"]
         assert f"no machine has data in the external volume {name}, so it starts empty" in said, said
         assert (code, changes(b) == []) == (int(is_refused), is_refused), said

@@ -43,14 +43,17 @@ def test_differences() -> None:
             # A service that does not run has no further facts, but the others have.
             (["1,a,state,,serves,down", "1,a,user,user,0,-", "1,b,reach,a:80,a,-", "e,a,stop,,TERM,-", "1,b,user,user,0,-",
               "1,a,starts,,1,2"], [("starts", "1", "2"), ("state", "serves", "down"), ("user", "0", ABSENT)]),
+            (["1,job,starts,,1,0", "1,job,user,user,0,-"], [("starts", "1", "0")]),
             (["1,,command,,succeeds,fails", "1,a,content,/a,x,y", "2,,command,,succeeds,-"],
              [("command", "succeeds", "fails"), ("content", "x", "y")])]:
         assert [(each.aspect, each.docker, each.fleet) for each in differences(*facts(*rows))] == expected, rows
 
 
-EXITS = {"x-probe": {"exits": 1}}
+EXITS: dict[str, object] = {"x-probe": {"exits": 1}}
 STAYS_DOWN = "x,a,state,,does not run,serves"
-DIRECTORY = {"volumes": ["./a:/data"], "x-probe": {"writes": ["/data"]}}
+DIRECTORY: dict[str, object] = {"volumes": ["./a:/data"], "x-probe": {"writes": ["/data"]}}
+LOCAL: dict[str, object] = {"x-probe": {"listens": ["127.0.0.1:91"]}}
+WAITS: dict[str, object] = {"depends_on": {"b": {"condition": "service_healthy"}}}
 RENEWED = "2,a,starts,,1,0"
 # The keys of the service "a", the name of apply's note for it, and facts. Then the rule that allows the last of these facts.
 EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
@@ -89,6 +92,14 @@ EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
     ({"depends_on": ["b"]}, "", ["2,a,starts,,0,1"], None),
     ({"depends_on": ["b"], "environment": ["RELEASE=${RELEASE}"]}, "", [RENEWED], None),
     ({}, "", [RENEWED], None),
+    (LOCAL, "", ["1,a,reach,a:91/tcp,no connection,a:91"], "own-names"),
+    (LOCAL, "", ["1,a,reach,b:91/tcp,no connection,b:91"], None),
+    ({}, "", ["1,a,reach,p-b-1:80/tcp,b:80,unknown name"], "numbered-names"),
+    ({}, "", ["1,a,reach,p-b-1:80/tcp,unknown name,b:80"], None),
+    ({}, "", ["1,a,reach,b:80/tcp,b:80,unknown name"], None),
+    (WAITS, "image-healthcheck", ["1,a,order,b service_healthy,True,False"], "image-healthcheck"),
+    (WAITS, "image-healthcheck", ["1,a,order,b service_started,True,False"], None),
+    (WAITS, "", ["1,a,order,b service_healthy,True,False"], None),
     ({"volumes": ["./a:/a"]}, "read-only-copy", ["1,a,mount,/a,rw,ro"], "read-only-copy"),
     ({"volumes": ["./a:/a"]}, "", ["1,a,mount,/a,rw,ro"], None),
     ({"volumes": ["./a:/a", "b:/b"]}, "read-only-copy", ["1,a,mount,/b,rw,ro"], None),
@@ -101,7 +112,8 @@ EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
 @lab_test(tier="ci")
 def test_a_rule_allows_only_its_difference() -> None:
     for keys, note, rows, expected in EXCUSES:
-        case = Case("", json.dumps({"name": "p", "services": {"a": {"image": "/plain:1", "environment": {}, **keys}}}))
+        plain = {"image": "/plain:1", "environment": {}}
+        case = Case("", json.dumps({"name": "p", "services": {"a": {**plain, **keys}, "b": plain}}))
         [last] = differences(*facts(rows[-1]))
         assert allowed.excuse(last, case, *facts(*rows), {(note, "a")}) == expected, (keys, note, rows)
     assert {row[-1] for row in EXCUSES} == {None, *allowed.LISTED, *allowed.NAMED}

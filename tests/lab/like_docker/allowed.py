@@ -22,6 +22,7 @@ HEADING = "## Differences from Docker Compose"
 class Context:
     """A service, and all that both sides have seen."""
 
+    case: Case
     service: Service
     docker: Facts
     fleet: Facts
@@ -128,7 +129,26 @@ def unchanged_services(d: Difference, c: Context) -> bool:
         return False
     if d.aspect == "content" and d.step != "first run":
         return c.is_in_container(d.subject) and lacks_only_written_files(d.fleet, d.docker)
-    return (d.step, d.aspect) == ("second run", "starts")
+    return (d.step, d.aspect) == ("second run", "starts") or (d.aspect, d.fleet) == ("stop", ABSENT)
+
+
+def own_names(d: Difference, c: Context) -> bool:
+    name, _, port = d.subject.removesuffix("/tcp").partition(":")
+    is_own = name in (c.service.name, *c.service.script.names) and f"127.0.0.1:{port}" in c.service.script.listens
+    return is_own and (d.aspect, d.docker, d.fleet) == ("reach", "no connection", f"{c.service.name}:{port}")
+
+
+def numbered_names(d: Difference, c: Context) -> bool:
+    names = [f"{c.case.project}-{name}-1" for name in c.case.services]
+    return (d.aspect, d.fleet) == ("reach", "unknown name") and d.subject.partition(":")[0] in names
+
+
+def image_healthcheck(d: Difference, c: Context) -> bool:
+    awaited = [name for name, condition in c.service.dependencies.items()
+               if condition == "service_healthy" and "healthcheck" not in c.case.services[name].keys]
+    if d.aspect == "first reach":
+        return d.subject.partition(":")[0] in awaited
+    return d.aspect == "order" and d.subject in [f"{name} service_healthy" for name in awaited]
 
 
 def read_only_copy(d: Difference, c: Context) -> bool:
@@ -146,8 +166,8 @@ def by_name(*rules: Rule) -> dict[str, Rule]:
 
 
 LISTED = by_name(fresh_container, image_volume, default_restart, unchanged_services, missing_directory, volume_owner,
-                 read_only_tmp, secret_files, capabilities, host_name, podman_variables)
-NAMED = by_name(external_volume, read_only_copy)
+                 read_only_tmp, secret_files, capabilities, host_name, own_names, numbered_names, podman_variables)
+NAMED = by_name(external_volume, image_healthcheck, read_only_copy)
 
 
 def excuse(difference: Difference, case: Case, docker: Facts, fleet: Facts, notes: set[tuple[str, str]]) -> str | None:
@@ -157,7 +177,7 @@ def excuse(difference: Difference, case: Case, docker: Facts, fleet: Facts, note
             continue
         named = {name: rule for name, rule in NAMED.items() if (name, service.name) in notes}
         for name, rule in (LISTED | named).items():
-            if rule(difference, Context(service, docker, fleet)):
+            if rule(difference, Context(case, service, docker, fleet)):
                 return name
     return None
 

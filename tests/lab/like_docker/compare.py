@@ -10,8 +10,6 @@ Facts = dict[tuple[str, str, str, str], set[str]]
 
 STEPS = ("first run", "second run", "exit", "end")
 ABSENT = "(absent)"
-# A service that runs on only one side differs in all else, too, and so does each connection to it.
-DECISIVE = ("command", "state")
 
 
 @dataclass(frozen=True)
@@ -40,15 +38,21 @@ def differences(docker: Facts, fleet: Facts) -> list[Difference]:
         keys = sorted(key for key in docker.keys() | fleet.keys() if key[0] == step)
         here = [Difference(*key, text_of(docker.get(key)), text_of(fleet.get(key)))
                 for key in keys if docker.get(key) != fleet.get(key)]
-        lost |= {difference.service for difference in here if difference.aspect == "state"}
+        lost |= {difference.service for difference in here if is_loss(difference)}
         found += [difference for difference in here if not follows(difference, lost)]
         if any(difference.aspect == "command" for difference in here):
             break
     return found
 
 
+def is_loss(difference: Difference) -> bool:
+    """Whether the service runs on only one side, or has ever run on only one."""
+    is_first_start = (difference.step, difference.aspect) == (STEPS[0], "starts")
+    return difference.aspect == "state" or (is_first_start and "0" in (difference.docker, difference.fleet))
+
+
 def follows(difference: Difference, lost: set[str]) -> bool:
     """Whether only one side has the fact, because only there the services in 'lost' run."""
-    if difference.aspect in DECISIVE or ABSENT not in (difference.docker, difference.fleet):
+    if ABSENT not in (difference.docker, difference.fleet):
         return False
     return difference.service in lost or (difference.aspect == "reach" and bool(lost))

@@ -302,6 +302,8 @@ def configuration(d: Draft) -> None:
     d.define("x-files", "conf/app.ini", ["color = blue"])
     d.add("volumes", mount)
     d.probe("reads", "/etc/app", "/etc/app/app.ini")
+    if d.rng.random() < 0.25:
+        d.keys["working_dir"] = "/etc/app"  # No image has it.
 
 
 @trait(0.12)
@@ -349,8 +351,9 @@ def draw(seed: int, number: int) -> str:
     names = rng.sample(NAMES, rng.choice([1, 2, 2, 2, 3, 3]))
     changed = rng.choice(names)  # The second run gives it another variable.
     for index, name in enumerate(names):
-        keys = top["services"][name] = {"image": "${REGISTRY}/" + rng.choice(sorted(IMAGES)),
-                                        "environment": {"PROBE": f"{project}/{name}"}, "x-probe": {}}
+        keys: dict[str, Any] = {"image": "${REGISTRY}/" + rng.choice(sorted(IMAGES)),
+                                "environment": {"PROBE": f"{project}/{name}"}, "x-probe": {}}
+        top["services"][name] = keys
         if name == changed:
             keys["environment"]["RELEASE"] = "${RELEASE}"
             keys["x-fleet"] = {"UpdateWatchSec": "100ms"}  # It only shortens the test.

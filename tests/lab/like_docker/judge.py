@@ -28,7 +28,7 @@ HERE = Path(__file__).resolve().parent
 FIXED = sorted(path.stem for path in HERE.glob("files/*.yaml"))
 SIDE_BY_SIDE = 6
 # What Docker shows for a file depends on these, too.
-OBSERVING = ("case.py", "images.py", "observe.py", "probe.c", "probes.py", "programs.py", "sights.py")
+OBSERVING = ("case.py", "images.py", "observe.py", "probe.c", "probes.py", "programs.py", "runtimes.py", "sights.py")
 
 
 def select(words: str, seed: int) -> list[Case]:
@@ -55,7 +55,8 @@ def cached_facts(case: Case) -> Facts | None:
     path = cache_of(case)
     if path is None or not path.exists():
         return None
-    return {tuple(key): set(values) for key, values in json.loads(path.read_text())}
+    return {(step, service, aspect, subject): set(values)
+            for (step, service, aspect, subject), values in json.loads(path.read_text())}
 
 
 @dataclass

@@ -22,6 +22,8 @@ CAPABILITIES = ("chown dac_override dac_read_search fowner fsetid kill setgid se
 # The runtime's own mounts: the kernel's file systems, the files of the resolver, and the program of "init".
 RUNTIME_MOUNTS = re.compile(r"/(proc|sys|dev(?!/shm$))(/.*)?|/etc/(hosts|hostname|resolv\.conf)|.*/(docker|podman)-init"
                             r"|/run/(\.containerenv|notify)")
+# Not those of job control, which the two programs of "init" treat differently.
+SIGNALS = sorted(set(signal.Signals) - {signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU})
 CONTAINER_ID = re.compile(r"[0-9a-f]{12}")
 TIMEOUTS_S = {"tcp": 20, "udp": 3}
 FAILURES = {"ENOENT": "unknown name", "ECONNREFUSED": "no connection", "EHOSTUNREACH": "no connection",
@@ -41,7 +43,7 @@ def of_user(process: Process) -> Sights:
             | {("capability", name): "effective" for bit, name in enumerate(CAPABILITIES) if effective >> bit & 1}
             | {("user", "all groups"): " ".join(groups),
                ("process", "is the first"): str(status["Pid"].strip() == "1"),
-               ("process", "ignores"): " ".join(each.name for each in signal.Signals if ignored >> (each - 1) & 1)})
+               ("process", "ignores"): " ".join(each.name for each in SIGNALS if ignored >> (each - 1) & 1)})
 
 
 def describe_tmpfs(options: str) -> str:
@@ -80,7 +82,7 @@ def of_files(service: Service, process: Process) -> Sights:
     sights = {}
     for path in service.script.reads + service.script.writes:
         content = process.ask("read", path)
-        entries = sorted(set(content.split("\0")) - {"", ".", ".."})
+        entries = sorted(set(content.split("\0")) - {"", ".", "..", ".containerenv"})
         sights["owner and mode", path] = process.ask("stat", path)
         sights["content", path] = " ".join(entries) if "\0" in content else content
     return sights
