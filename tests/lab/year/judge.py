@@ -317,6 +317,9 @@ class Judge:
             with self.without(*SITES):  # They are checked once, below.
                 self.run(command, may_fail=True)  # It cannot clean a removed machine.
         self.require_serving(3, "the end of all problems")
+        if "notes" in self.site.names:
+            self.require(3, holds_within(SERVE_S, lambda: self.site.get("notes", "/neighbour")),
+                         "notes does not reach the undeclared port of its neighbour, and no problem says so")
         self.check_requests()
         if self.fault_at is not None:
             self.check_loss_messages(self.fault_at)

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The program of all applications, which runs on the hosts. $VERSION names its release, and $FLAW breaks or slows it.
 
-    serve STORE...   POST /NAME writes NAME durably to each store. GET /stored lists the stores, and any other GET the version
+    serve STORE...   POST /NAME writes NAME durably to each store. GET /stored lists the stores, and any other GET the version.
+                     GET /neighbour asks the Compose service of that name
     migrate TABLE    creates the tables
     report           records that this version has run; GET /reports lists these runs
 """
@@ -107,6 +108,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(SLOW_PAGE_S)
         if self.path == "/stored":
             return 200, {store: read(store) for store in sys.argv[2:]}
+        if self.path == "/neighbour":
+            return 200, json.load(urllib.request.urlopen("http://neighbour:8080/", timeout=TIMEOUT_S))
         if self.path == "/reports":
             return 200, postgres("SELECT version FROM reports ORDER BY at")
         if self.command == "POST":

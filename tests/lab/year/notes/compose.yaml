@@ -15,4 +15,8 @@ services:
       MirrorIntervalSec: 20s
       FailoverMaxLossSec: 2min
       FailoverDelaySec: 0
+  neighbour:  # It listens on port 8080, which no file names.
+    image: REGISTRY/shop:1
+    command: /usr/bin/python3 /program.py serve
+    restart: always
 volumes: {pages: {}}
