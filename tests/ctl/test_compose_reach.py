@@ -100,8 +100,8 @@ def test_compose_edit_names_the_reach_that_changes(b: Bench) -> None:
     # Version 3.2 has ignored the networks.
     earlier = {name: text.replace("AllPorts=yes\n", "Needs=-shop-db:db\n" if name == "proxy" else "")
                for name, text in stored.items()}
-    for name, keys in (("", {}), ("app", {"init": True})):
-        units, err = apply(b, TIERS | {"app": TIERS["app"] | keys}, earlier)
+    for name, services in (("", TIERS), ("app", TIERS | {"app": TIERS["app"] | {"init": True}})):
+        units, err = apply(b, services, earlier)
         assert renewed(earlier, units) == name and "proxy is unchanged, and reaches db without a shared network" in err, err
     units, err = apply(b, TIERS | {"proxy": TIERS["proxy"] | {"init": True}}, earlier)
     assert renewed(earlier, units) == "proxy" and "service proxy no longer reaches db" in err, err

@@ -33,9 +33,9 @@ table ip loss {{
 """
 
 
-def on(host: Host, image: str, *ports: int, **keys: Any) -> dict[str, Any]:
-    """A service on this host, which listens on the ports. The file does not name them."""
-    script = "".join(f"httpd -p {port} -h /www; " for port in ports) + "udp-echo & trap 'exit 0' TERM; wait"
+def on(host: Host, image: str, *listening: int, **keys: Any) -> dict[str, Any]:
+    """A service on this host, which listens on these ports. The file does not name them."""
+    script = "".join(f"httpd -p {port} -h /www; " for port in listening) + "udp-echo & trap 'exit 0' TERM; wait"
     return {"image": image, "command": ["sh", "-c", script], **keys,
             "x-fleet": {"UpdateWatchSec": "100ms", "MachineID": host.machine_id, **keys.get("x-fleet", {})}}
 
