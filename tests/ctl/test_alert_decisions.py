@@ -79,7 +79,7 @@ def test_alerts_decide_alike_for_other_words(b: Bench) -> None:
         messages = replay(b, {100 * index: one for index, one in enumerate(lists)})
         found = [[f"{change['state']} {change['kind']}" for at, message in messages for change in message["changes"]
                   if at // 100 == index and change["state"] != "started"] for index in range(len(lists))]
-        assert list(map(sorted, found)) == list(map(sorted, expected)), found
+        assert [sorted(one) for one in found] == [sorted(one) for one in expected], found
 
 
 def fault(kind: str, unit: str = "", host: str = "", since: int = 0, **more: Any) -> Json:

@@ -108,8 +108,8 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     first.run(["rm", "/run/broken"])
     wait_reported(site, set())
     assert "requests" not in site.ctl("list-notices") + site.ctl("list-applications")
-    events = site.ctl("events", "--unit=spread@.service")
-    assert events.count("problem.began") == 1, events
+    events = site.ctl("events", "--unit=spread@.service", "--kind=problem.began", "-o", "json")
+    assert [json.loads(line)["problem"] for line in events.splitlines()].count("site-failing") == 1, events
 
 
 @lab_test(tier="long", hosts=1, topic="dashboard", deadline_s=300)
