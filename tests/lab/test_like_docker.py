@@ -35,6 +35,11 @@ def require_agreement(cluster: Cluster, files: str, seed: int) -> None:
     assert not failed, f"{len(failed)} of {len(verdicts)} files differ: {' '.join(verdict.case.name for verdict in failed)}"
 
 
+@lab_test(tier="ci", deadline_s=900)
+def test_a_short_seed_agrees(cluster: Cluster) -> None:
+    require_agreement(cluster, "2-7", 1)
+
+
 @lab_test(tier="long")
 def test_files_agree(cluster: Cluster) -> None:
     files = os.environ.get("FLEET_DOCKER_FILES", "fixed 1-200")
