@@ -7,6 +7,7 @@ import json
 from typing import Any
 
 from bench import Bench
+from fake_fleetd import Json
 from test_lists import on_terminal
 from test_problems import A, LOST, SERVICE, problem, problems
 
@@ -58,16 +59,17 @@ def test_an_application_is_one_screen(b: Bench) -> None:
 
 
 def test_the_first_line_says_running_only_if_nothing_is_wrong(b: Bench) -> None:
-    for status, code, line in (
-            ({"problems": [FAILING]}, 0, "● shop is up, but has 1 warning"),
-            ({"problems": [FAILING], "site": None}, 0, "● shop is active, but has 1 warning"),
-            ({"site": "down"}, 0, "× shop is down"),
-            ({"site": "unknown"}, 0, "? shop is active, but fleet cannot tell whether it serves"),
-            ({"release": RELEASE | {"verdict": "rolled-back"}}, 0, "● shop is up, but its newest release has failed"),
-            ({"site": "down", "state": "degraded", "reason": "db: lost", "problems": [LOST]}, 3, "× shop is down"),
-            ({"state": "degraded", "reason": "db: it is stopped"}, 3, "× shop is up, but degraded: db: it is stopped"),
-            ({"state": "changing"}, 3, "● shop is up, and changing"),
-            ({"site": "stopped", "state": "stopped"}, 3, "○ shop is stopped")):
+    rows: list[tuple[Json, int, str]] = [
+        ({"problems": [FAILING]}, 0, "● shop is up, but has 1 warning"),
+        ({"problems": [FAILING], "site": None}, 0, "● shop is active, but has 1 warning"),
+        ({"site": "down"}, 0, "× shop is down"),
+        ({"site": "unknown"}, 0, "? shop is active, but fleet cannot tell whether it serves"),
+        ({"release": RELEASE | {"verdict": "rolled-back"}}, 0, "● shop is up, but its newest release has failed"),
+        ({"site": "down", "state": "degraded", "reason": "db: lost", "problems": [LOST]}, 3, "× shop is down"),
+        ({"state": "degraded", "reason": "db: it is stopped"}, 3, "× shop is up, but degraded: db: it is stopped"),
+        ({"state": "changing"}, 3, "● shop is up, and changing"),
+        ({"site": "stopped", "state": "stopped"}, 3, "○ shop is stopped")]
+    for status, code, line in rows:
         has_shop(b, status)
         assert b.expect(["status", "shop/"], code, None, "")[1].splitlines()[0] == line, status
 

@@ -264,11 +264,14 @@ def test_dashboard_undoes_only_the_release_of_a_dry_run(b: Bench) -> None:
         for body in (dry_run, undo):
             assert d.refusal("POST", "/fleet/v1/rollbacks", body) == (403, "read-only"), body
     with Dashboard(b, "--allow-changes", env={"GITHUB_ACTOR": "ann"}).log_in() as d:
-        for body in ({"application": "a1"}, dry_run | {"dryRun": False}, dry_run | {"dryRun": "yes"}, dry_run | {"force": True},
-                     undo | {"ifNewest": 0}, undo | {"ifNewest": None}, undo | {"ifNewest": "7"}, undo | {"force": True},
-                     undo | {"release": 1}, undo | {"source": {"login": "bob"}}, undo | {"source": {"id": "1"}}):
+        refused: list[Json] = [
+            {"application": "a1"}, dry_run | {"dryRun": False}, dry_run | {"dryRun": "yes"}, dry_run | {"force": True},
+            undo | {"ifNewest": 0}, undo | {"ifNewest": None}, undo | {"ifNewest": "7"}, undo | {"force": True},
+            undo | {"release": 1}, undo | {"source": {"login": "bob"}}, undo | {"source": {"id": "1"}}]
+        for body in refused:
             assert d.refusal("POST", "/fleet/v1/rollbacks", body) == (403, "not-passed"), body
-        for more in ({"force": True}, {"toRevision": 1}, {"source": {"login": "bob"}}):
+        additions: list[Json] = [{"force": True}, {"toRevision": 1}, {"source": {"login": "bob"}}]
+        for more in additions:
             body = {"units": ["a.service"], "action": "rollback", **more}
             assert d.refusal("POST", "/fleet/v1/rollouts", body) == (403, "not-passed"), body
         for origin in ("https://other.example", "null", None):

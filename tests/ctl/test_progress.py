@@ -62,7 +62,8 @@ def shop(b: Bench, *changed: str) -> None:
 
 
 def test_progress_is_redrawn_in_a_terminal(b: Bench) -> None:
-    for env, columns, rows in (({}, 80, 24), ({"NO_COLOR": "1"}, 80, 24), ({}, 0, 0)):
+    terminals: list[tuple[dict[str, str], int, int]] = [({}, 80, 24), ({"NO_COLOR": "1"}, 80, 24), ({}, 0, 0)]
+    for env, columns, rows in terminals:
         shop(b, WEB, WORKER)
         with Terminal(b, "apply", "shop", env=env, columns=columns, rows=rows) as terminal:
             terminal.wait_for("s  pulling its image\nworker")
