@@ -7,7 +7,6 @@ import json
 from typing import Any
 
 from bench import Bench
-from fake_fleetd import Json
 from test_lists import on_terminal
 from test_problems import A, LOST, SERVICE, problem, problems
 
