@@ -102,12 +102,37 @@ static char *cause_of(const struct api_request *request, const json_t *problem)
     }
 }
 
-/* An outage shares the cause of its first cause, and its symptom shares it, too. */
+static bool is_same_problem(const json_t *a, const json_t *b)
+{
+    return json_equal(json_object_get(a, "kind"), json_object_get(b, "kind")) &&
+           json_equal(json_object_get(a, "unit"), json_object_get(b, "unit")) &&
+           json_equal(json_object_get(a, "machineID"), json_object_get(b, "machineID"));
+}
+
+/* An outage that has the problem as a further cause. NULL: there is none, or it is the first cause of one. */
+static const json_t *find_outage_of_cause(const json_t *problems, const json_t *problem)
+{
+    const json_t *found = NULL, *outage, *cause;
+    size_t i, j;
+
+    json_array_foreach (problems, i, outage)
+        json_array_foreach (json_object_get(outage, "causes"), j, cause) {
+            if (!is_same_problem(cause, problem))
+                continue;
+            if (j == 0)
+                return NULL;
+            found = outage;
+        }
+    return found;
+}
+
+/* An outage shares the cause of its first cause. Its further causes and its symptom share it, too. */
 static const json_t *find_origin(const json_t *problems, const json_t *problem)
 {
     const json_t *outage = json_object_get(problem, "partOf"), *other;
     size_t i;
 
+    problem = find_outage_of_cause(problems, problem) ?: problem;
     json_array_foreach (outage != NULL ? problems : NULL, i, other)
         if (json_equal(json_object_get(other, "kind"), json_object_get(outage, "kind")) &&
             json_equal(json_object_get(other, "unit"), json_object_get(outage, "unit")))
