@@ -365,7 +365,7 @@ export interface Mirror {
   reason: string;
   fault: string;
   /** Only in an application's status. */
-  backup?: Notice;
+  notices?: Notice[];
 }
 
 export interface Mirrors {

@@ -50,13 +50,13 @@ function rank({ state, failover }) {
 }
 
 /** @param {Mirror} mirror */
-function backupCell({ backup }) {
-  if (!backup) return "never";
-  const { state, text, lastGood } = backup;
-  return [
+function backupCell({ notices = [], state: mirrorState }) {
+  const backups = notices.filter(({ topic }) => topic === "backup" || topic === "backup.dumps");
+  if (backups.length === 0) return mirrorState === "replicated" ? "–" : "never";
+  return backups.map(({ topic, state, text, lastGood }) => h("div", { key: topic },
+    topic === "backup.dumps" && "dumps ",
     lastGood ? time(lastGood) : h("span", {}, "never"),
-    state !== "good" && [h("span.tag", { "data-tone": state === "error" ? "bad" : "warn" }, state), detail(text)],
-  ];
+    state !== "good" && [h("span.tag", { "data-tone": state === "error" ? "bad" : "warn" }, state), detail(text)]));
 }
 
 /**

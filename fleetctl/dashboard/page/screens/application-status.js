@@ -34,7 +34,7 @@ const SITE = {
 /** @type {Record<string, [Tone, string]>} */
 const SURVIVAL = {
   survives: ["good", "It survives"],
-  fails: ["warn", "It may not survive"],
+  fails: ["warn", "One host can take it down"],
   idle: ["idle", "Nothing runs"],
 };
 /** @type {Record<string, string>} */
