@@ -18,12 +18,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#ifndef TEST_ADDRESS /* images.py defines both. These are for the linter. */
+#define TEST_ADDRESS "127.0.0.1"
+#define TEST_PORT    0
+#endif
+
 #define WORDS_MAX    5
 #define TEXT_MAX     65536
 #define ATTEMPTS_MAX 300
 
 static int test_fd;
-static char **arguments;
+static char **arguments, **variables;
 static volatile sig_atomic_t ignores_signals;
 
 struct listener {
@@ -71,7 +76,7 @@ static int do_arguments(char **words, FILE *result)
 
 static int do_variables(char **words, FILE *result)
 {
-    return print_list(environ, result);
+    return print_list(variables, result);
 }
 
 /* PATH: a file's content, or a directory's entries. */
@@ -281,13 +286,14 @@ static int connect_to_test(void)
     _exit(EXIT_FAILURE);
 }
 
-int main(int argc, char **argv)
+int main(int argc, char **argv, char **envp)
 {
     static const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGTERM, SIGWINCH};
     static char line[TEXT_MAX];
     FILE *input;
 
     arguments = argv;
+    variables = envp;
     test_fd = connect_to_test();
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
         sigaction(signals[i], &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART}, NULL);
