@@ -19,6 +19,7 @@ units_libunits_a_SOURCES = \
 	units/files/images.h units/files/manifest.c units/files/manifest.h \
 	units/files/named_paths.c units/files/named_paths.h \
 	units/files/path_warnings.c \
+	units/health/first_check.c units/health/first_check.h \
 	units/health/health.c units/health/health.h \
 	units/health/target.c units/health/target.h \
 	units/health/url_response.c units/health/url_response.h \
@@ -60,6 +61,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/restriction.c units/quadlet/restriction.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
 	units/quadlet/shipped_mounts.c units/quadlet/shipped_mounts.h \
+	units/quadlet/start_limit.h \
 	units/quadlet/values.c units/quadlet/values.h \
 	units/quadlet/version.c units/quadlet/version.h \
 	units/quadlet/warnings.c units/quadlet/warnings.h \

@@ -17,6 +17,7 @@
 #include "units/notation.h"
 #include "units/options.h"
 #include "units/quadlet/rules.h"
+#include "units/quadlet/start_limit.h"
 #include "units/text.h"
 #include "units/timer.h"
 #include "units/xfleet.h"
@@ -203,7 +204,9 @@ static const struct unit_option *find_timeout(const struct unit_file *file, cons
 /* TimeoutSec= is mostly written for the stop, and systemd waits for no port. So it shortens nothing here. */
 static struct time_to_serve read_time_to_serve(const struct unit_file *file)
 {
-    const struct unit_option *option = find_timeout(file, "TimeoutStartSec");
+    const struct unit_option *option =
+        find_timeout(file, unit_file_get(file, "Service", START_LIMIT_OPTION) != NULL ? START_LIMIT_OPTION
+                                                                                      : "TimeoutStartSec");
     const struct time_to_serve usual = {.ms = TIME_TO_SERVE_DEFAULT_MS};
     uint64_t ms = 0;
 

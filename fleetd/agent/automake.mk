@@ -8,6 +8,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
 	fleetd/agent/containers/amend.c fleetd/agent/containers/amend.h \
+	fleetd/agent/containers/checks.c fleetd/agent/containers/checks.h \
 	fleetd/agent/containers/cleanup.c fleetd/agent/containers/cleanup.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
@@ -16,6 +17,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \
 	fleetd/agent/containers/input.c fleetd/agent/containers/input.h \
 	fleetd/agent/containers/last_words.c fleetd/agent/containers/last_words.h \
+	fleetd/agent/containers/late_start.c fleetd/agent/containers/late_start.h \
 	fleetd/agent/containers/name.c \
 	fleetd/agent/containers/network.c \
 	fleetd/agent/containers/notes.c fleetd/agent/containers/notes.h \
@@ -29,6 +31,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/step.c fleetd/agent/containers/step.h \
 	fleetd/agent/containers/sweep.c fleetd/agent/containers/sweep.h \
 	fleetd/agent/containers/task.c fleetd/agent/containers/task.h \
+	fleetd/agent/containers/translation.h \
 	fleetd/agent/containers/unit_image.c \
 	fleetd/agent/credentials/credstore.c fleetd/agent/credentials/credstore.h \
 	fleetd/agent/credentials/grant.c fleetd/agent/credentials/grant.h \

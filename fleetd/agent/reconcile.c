@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/agent/containers/cleanup.h"
+#include "fleetd/agent/containers/late_start.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/files/edited_files.h"
@@ -257,6 +258,7 @@ static bool step_once(struct agent *agent)
         placeholder_update_job(agent, unit);
         agent_lease_update_unit(agent, unit);
         container_cleanup_review(agent, unit);
+        late_start_review(agent, unit);
         agent_edit_check(agent, unit);
         prepare_review_tokens(agent, unit);
         items[count] = (struct agent_plan_item){

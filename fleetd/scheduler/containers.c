@@ -71,3 +71,10 @@ void share_container_done(struct share_container *lists)
     strlist_done(&lists->kept_images);
     strlist_done(&lists->needed_hosts);
 }
+
+const char *unit_exit_advice(const struct registry_unit *unit)
+{
+    if (unit->requirements->quadlet == NULL)
+        return "set Type=oneshot";
+    return "set Type=oneshot, or in a Compose file x-fleet: {RunOnce: yes}";
+}

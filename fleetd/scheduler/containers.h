@@ -11,6 +11,9 @@ void pod_list_members(const struct registry_unit *pod, const struct registry_con
 /* If the unit is a pod or one of its containers, appends all its containers, and then the pod. */
 void pod_list_units(const struct registry *registry, const struct registry_unit *unit, struct strlist *ret);
 
+/* What makes the exit of a service no failure: "set Type=oneshot". Static. */
+const char *unit_exit_advice(const struct registry_unit *unit);
+
 /* The lists that a ShareUnit borrows. */
 struct share_container {
     struct strlist kept_images, needed_hosts;

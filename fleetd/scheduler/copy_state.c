@@ -101,6 +101,12 @@ bool copy_is_masked(const struct scheduler_report *report)
     return report != NULL && streq(report->load_state, "masked");
 }
 
+bool copy_is_late(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return unit->requirements->quadlet != NULL && copy_result(report) == JOB_RESULT_TIMEOUT &&
+           copy_phase(report) == PHASE_STARTING && !copy_awaits_restart(report) && report->restarts == 0;
+}
+
 bool copy_awaits_probe(const struct scheduler_report *report)
 {
     return copy_serves(report) && report->serving == FLEET__SERVING__SERVING_PROBING;
@@ -244,6 +250,12 @@ bool copy_has_ended(const struct scheduler_report *report, const struct registry
 {
     return !unit->requirements->job.ends && copy_outcome(report, unit) == OUTCOME_FINISHED &&
            (str_has_suffix(unit->name, ".service") || report->skipped[0] != '\0');
+}
+
+bool copy_has_finished(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return unit->requirements->quadlet != NULL && !unit->requirements->job.ends && copy_serves(report) &&
+           report->parsed_sub == SUB_STATE_EXITED;
 }
 
 /* ---- from a stored report to the next one ---- */

@@ -46,6 +46,9 @@ bool copy_is_masked(const struct scheduler_report *report);
 bool copy_had_process(const struct scheduler_report *report, const struct registry_unit *unit);
 bool copy_failed_before_process(const struct scheduler_report *report, const struct registry_unit *unit);
 
+/* The container's start has timed out, but the container runs on, and may still pass its check. */
+bool copy_is_late(const struct scheduler_report *report, const struct registry_unit *unit);
+
 /* The machine probes the ports and the health of a copy in PHASE_SERVING. */
 bool copy_awaits_probe(const struct scheduler_report *report);
 const char *copy_serving_fault(const struct scheduler_report *report); /* NULL: none. Borrowed. */
@@ -109,6 +112,8 @@ enum unit_outcome copy_outcome_for(const struct scheduler_report *report, const 
 /* The copy is inactive without a failure, although it was to run on (it has no Type=oneshot): its command has
  * ended, or systemd has skipped it. */
 bool copy_has_ended(const struct scheduler_report *report, const struct registry_unit *unit);
+/* The container has exited with 0, and counts as active by its RemainAfterExit=. */
+bool copy_has_finished(const struct scheduler_report *report, const struct registry_unit *unit);
 
 /* ---- from a stored report, which is not NULL, to the next one ---- */
 

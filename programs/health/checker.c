@@ -32,7 +32,9 @@
 #include "fleetd/agent/health/status.h"
 #include "fleetd/agent/ports/listener.h"
 #include "programs/health/probe.h"
+#include "programs/health/signal_trial.h"
 #include "programs/health/start_checks.h"
+#include "protocol/container_trial.h"
 #include "units/notation.h"
 
 /* Priorities for the journal (sd-daemon(3)). */
@@ -168,7 +170,7 @@ static bool await_readiness(const struct checker *c)
         if (reason == NULL)
             return !main_ends_within(c, 0);
         if (now_ms() - begin >= QUIET_START_MS && (said == NULL || !streq(said, reason))) {
-            say("Waiting for the health check to pass: %s", reason);
+            say(HEALTH_WAITING "%s", reason);
             free(said);
             said = TAKE_PTR(reason);
         }
@@ -355,10 +357,14 @@ int main(int argc, char **argv)
 
     if (argc == 2 && streq(argv[1], "--stop"))
         return stop_checker();
-    if (argc == 4 && streq(argv[1], START_CHECKS_LAUNCH))
-        return start_checks_launch(argv[0], argv[2], argv[3]);
-    if (argc == 4 && streq(argv[1], START_CHECKS_FOLLOW))
-        return start_checks_follow(argv[2], argv[3]);
+    if (argc == 2 && streq(argv[1], CONTAINER_TRIAL_VERB))
+        return signal_trial_run();
+    if (argc == 2 && streq(argv[1], START_CHECKS_CONFIRM))
+        return start_checks_confirm();
+    if (argc == 5 && streq(argv[1], START_CHECKS_LAUNCH))
+        return start_checks_launch(argv[0], argv[2], argv[3], argv[4]);
+    if (argc == 5 && streq(argv[1], START_CHECKS_FOLLOW))
+        return start_checks_follow(argv[2], argv[3], argv[4]);
     if (parse_arguments(&c, argc, argv, &err) < 0) {
         say(ERROR "Cannot run the health check: %s", err.text);
         return EXIT_FAILURE;

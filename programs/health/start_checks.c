@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include <arpa/inet.h>
@@ -19,6 +20,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "programs/health/probe.h"
+#include "units/health/first_check.h"
 
 #define PAUSE_MIN_MS    50u
 #define PAUSE_MAX_MS    2000u
@@ -27,27 +29,34 @@
 #define COSTLY_MS          500u
 #define STEADY_MS          1000
 #define TIMEOUT_DEFAULT_MS 30000u
+#define LOOK_MAX_MS        60000u /* Between two looks at a container, on a kernel without pidfd_open(2). */
 #define TEXT_MAX           ((size_t)1 << 20)
 
 #define ARGUMENTS(...) ((char *const[]){__VA_ARGS__, NULL})
 
 /* Each field has a NUL behind it. The check has one for each of its words. */
-enum { FIELD_PID, FIELD_NETWORK, FIELD_PORTS, FIELD_TIMEOUT, FIELD_CHECK };
+enum { FIELD_PID, FIELD_STATUS, FIELD_TIMEOUT, FIELD_INTERVAL, FIELD_PERIOD, FIELD_CHECK };
 static char inspect_format[] =
-    "--format={{printf \"%d%c%s%c%v%c\" .State.Pid 0 .HostConfig.NetworkMode 0 .NetworkSettings.Ports 0}}"
-    "{{with .Config.Healthcheck}}{{printf \"%d%c\" .Timeout.Milliseconds 0}}"
-    "{{range .Test}}{{printf \"%s%c\" . 0}}{{end}}{{end}}";
+    "--format={{printf \"%d%c\" .State.Pid 0}}{{with .State.Health}}{{.Status}}{{end}}{{printf \"%c\" 0}}"
+    "{{with .Config.Healthcheck}}{{printf \"%d%c%d%c%d%c\" .Timeout.Milliseconds 0 .Interval.Milliseconds 0 "
+    ".StartPeriod.Milliseconds 0}}{{range .Test}}{{printf \"%s%c\" . 0}}{{end}}{{end}}";
 
 struct container {
-    char *id; /* NULL: it has not started yet. */
-    uint64_t pid, timeout_ms;
-    bool may_serve;
-    struct strlist check; /* The command, with a NULL at its end. */
+    char *id;
+    uint64_t main_pid, pid; /* Of conmon, and of the container's first process. */
+    int main_fd;            /* It becomes readable when conmon ends; -1: the kernel has no such thing. */
+    uint64_t timeout_ms;
+    struct check_times times;
+    struct strlist check; /* The command, with a NULL at its end. Empty: the container has none. */
+    bool has_passed;      /* Since its start. */
+    bool has_failed;      /* In the last check that Podman has recorded. */
+    uint64_t due_ms;      /* Of the next check that Podman records; UINT64_MAX: never. */
 };
 
 static void container_done(struct container *c)
 {
     free(c->id);
+    closep(&c->main_fd);
     strlist_done(&c->check);
 }
 
@@ -97,18 +106,23 @@ static bool run(char *const argv[], char end, struct strlist *output)
 
 /* ---- the unit and its container ---- */
 
-static bool is_starting(const char *unit, uint64_t *ret_main_pid)
+/* Whether the followed run of the unit has not ended. systemd may fail to respond, as while it reloads. */
+static bool is_running(const char *unit, uint64_t *ret_main_pid)
 {
+    static const char *const states[] = {"start-pre", "start", "start-post", "running", "reload"};
     _cleanup_(strlist_done) struct strlist lines = {0};
     _cleanup_(freep) char *invocation = xasprintf("InvocationID=%s", getenv("FOLLOWED_INVOCATION") ?: "");
+    bool is_up = false;
 
-    run(ARGUMENTS("systemctl", "show", "--property=MainPID,SubState,InvocationID", "--", (char *)unit), '\n',
-        &lines);
+    if (!run(ARGUMENTS("systemctl", "show", "--property=MainPID,SubState,InvocationID", "--", (char *)unit),
+             '\n', &lines))
+        return true;
     for (size_t i = 0; i < lines.count; i++)
         if (str_has_prefix(lines.items[i], "MainPID="))
             *ret_main_pid = strtoull(lines.items[i] + strlen("MainPID="), NULL, 10);
-    return strlist_has(&lines, invocation) &&
-           (strlist_has(&lines, "SubState=start-pre") || strlist_has(&lines, "SubState=start"));
+        else if (str_has_prefix(lines.items[i], "SubState="))
+            is_up = STR_INDEX(states, lines.items[i] + strlen("SubState=")) >= 0;
+    return is_up && strlist_has(&lines, invocation);
 }
 
 /* Podman makes conmon the main process when the container has started. NULL: it is not. The caller owns the
@@ -124,7 +138,7 @@ static char *container_id(uint64_t main_pid)
     return NULL;
 }
 
-/* Only Podman knows the check: it may be the image's, or have variables. */
+/* Only Podman knows the check: it may be the image's, or have variables. Returns whether Podman has told. */
 static bool inspect(struct container *c)
 {
     _cleanup_(strlist_done) struct strlist fields = {0};
@@ -132,15 +146,17 @@ static bool inspect(struct container *c)
     bool is_script;
     size_t first;
 
-    if (!run(ARGUMENTS("podman", "container", "inspect", inspect_format, "--", c->id), '\0', &fields) ||
-        fields.count <= FIELD_CHECK || streq(fields.items[FIELD_CHECK], "NONE") ||
-        parse_uint64(fields.items[FIELD_PID], 1, INT_MAX, &c->pid) < 0 ||
-        parse_uint64(fields.items[FIELD_TIMEOUT], 0, UINT64_MAX, &c->timeout_ms) < 0)
+    if (!run(ARGUMENTS("podman", "container", "inspect", inspect_format, "--", c->id), '\0', &fields))
         return false;
-    /* Podman lists no ports of a container that shares a network, as in "container:ID". */
-    c->may_serve = c->may_serve || strstr(fields.items[FIELD_PORTS], "/tcp") != NULL ||
-                   streq(fields.items[FIELD_NETWORK], "host") ||
-                   strchr(fields.items[FIELD_NETWORK], ':') != NULL;
+    if (fields.count <= FIELD_CHECK || streq(fields.items[FIELD_CHECK], "NONE"))
+        return true;
+    if (parse_uint64(fields.items[FIELD_PID], 1, INT_MAX, &c->pid) < 0)
+        return false;
+    /* A negative time in an image is no time. */
+    parse_uint64(fields.items[FIELD_TIMEOUT], 0, INT64_MAX, &c->timeout_ms);
+    parse_uint64(fields.items[FIELD_INTERVAL], 0, INT64_MAX, &c->times.interval_ms);
+    parse_uint64(fields.items[FIELD_PERIOD], 0, INT64_MAX, &c->times.start_period_ms);
+    c->has_passed = streq(fields.items[FIELD_STATUS], "healthy"); /* This program has been restarted. */
     is_script = streq(fields.items[FIELD_CHECK], "CMD-SHELL");
     first = FIELD_CHECK + (is_script || streq(fields.items[FIELD_CHECK], "CMD"));
     words = (struct strlist){.items = fields.items + first, .count = fields.count - first};
@@ -153,6 +169,43 @@ static bool inspect(struct container *c)
     for (size_t i = 0; i < words.count && !is_script; i++)
         strlist_add(&c->check, words.items[i]);
     strlist_take(&c->check, NULL);
+    return true;
+}
+
+static uint64_t pause_after(uint64_t begin_ms)
+{
+    return MIN(PAUSE_MIN_MS + (now_ms() - begin_ms) / 20, PAUSE_MAX_MS);
+}
+
+/* Returns false if the unit's run ends first. */
+static bool await_container(const char *unit, struct container *c)
+{
+    const uint64_t begin_ms = now_ms();
+
+    while (is_running(unit, &c->main_pid)) {
+        free(c->id);
+        c->id = container_id(c->main_pid);
+        if (c->id != NULL && inspect(c)) {
+            c->main_fd = (int)syscall(SYS_pidfd_open, (pid_t)c->main_pid, 0);
+            return true;
+        }
+        poll(NULL, 0, (int)pause_after(begin_ms));
+    }
+    return false;
+}
+
+/* Sleeps until that time. Returns false as soon as the container has ended. */
+static bool lives_until(const struct container *c, uint64_t end_ms)
+{
+    do {
+        const uint64_t now = now_ms(), left_ms = end_ms > now ? end_ms - now : 0;
+        _cleanup_(freep) char *id = NULL;
+
+        if (poll(&(struct pollfd){.fd = c->main_fd, .events = POLLIN}, 1, (int)MIN(left_ms, LOOK_MAX_MS)) > 0)
+            return false;
+        if (c->main_fd < 0 && !streq((id = container_id(c->main_pid)) ?: "", c->id))
+            return false;
+    } while (now_ms() < end_ms);
     return true;
 }
 
@@ -234,42 +287,124 @@ static bool passes(const struct container *c)
     return probe_command(c->check.items, c->timeout_ms ?: TIMEOUT_DEFAULT_MS, &(struct err){0}) == 0;
 }
 
-/* Tells systemd in conmon's name. Podman records only its own checks, and would count a failure. So it gets
- * an extra one only if the result is steady. */
-static void report_ready(const struct container *c, uint64_t main_pid)
+/* Podman counts this check, and writes its output to the journal. */
+static bool passes_on_record(struct container *c)
 {
-    _cleanup_(freep) char *sender = xasprintf("--pid=%u", (unsigned)main_pid);
+    c->has_failed = !run(ARGUMENTS("podman", "healthcheck", "run", "--", c->id), '\0', NULL);
+    c->has_passed = c->has_passed || !c->has_failed;
+    c->due_ms = c->times.interval_ms > 0 ? now_ms() + c->times.interval_ms : UINT64_MAX;
+    return !c->has_failed;
+}
+
+/* A container that Podman may call unhealthy must not become active before Podman knows better. */
+static bool passes_start_check(struct container *c)
+{
+    if (now_ms() >= c->due_ms)
+        return passes_on_record(c);
+    return passes(c) && (!c->has_failed || passes_on_record(c));
+}
+
+/* Tells systemd in conmon's name. Podman would count a failure, so it gets an extra check only if the result
+ * is steady. */
+static void report_ready(struct container *c)
+{
+    _cleanup_(freep) char *sender = xasprintf("--pid=%u", (unsigned)c->main_pid);
+    const bool is_recorded = c->has_passed;
 
     run(ARGUMENTS("env", "NOTIFY_SOCKET=/run/systemd/notify", "systemd-notify", "--ready", sender), '\0',
         NULL);
-    poll(NULL, 0, STEADY_MS);
-    if (passes(c))
-        run(ARGUMENTS("podman", "healthcheck", "run", "--", c->id), '\0', NULL);
+    c->has_passed = true;
+    if (is_recorded)
+        return;
+    c->due_ms = c->times.interval_ms > 0 ? now_ms() + c->times.interval_ms : UINT64_MAX;
+    if (lives_until(c, now_ms() + STEADY_MS) && passes(c))
+        passes_on_record(c);
 }
 
-int start_checks_follow(const char *unit, const char *kind)
+static void check_start(const char *unit, struct container *c)
 {
-    _cleanup_(container_done) struct container c = {.may_serve = streq(kind, START_CHECKS_SERVER)};
-    const uint64_t begin_ms = now_ms();
-    uint64_t main_pid = 0;
+    const uint64_t begin_ms = now_ms(), first_ms = c->due_ms;
 
-    while (is_starting(unit, &main_pid)) {
-        const uint64_t pause_ms = MIN(PAUSE_MIN_MS + (now_ms() - begin_ms) / 20, PAUSE_MAX_MS);
-        uint64_t check_ms, took_ms;
+    for (uint64_t next_ms = begin_ms; lives_until(c, next_ms);) {
+        const uint64_t pause_ms = pause_after(begin_ms);
+        const bool may_check = now_ms() >= first_ms || await_listener(c, pause_ms);
+        const uint64_t check_ms = now_ms();
+        uint64_t took_ms;
 
-        if (c.id == NULL && (c.id = container_id(main_pid)) != NULL && !inspect(&c))
-            break;
-        if (c.id != NULL && c.may_serve && !await_listener(&c, pause_ms))
-            continue;
-        check_ms = now_ms();
-        if (c.id != NULL && passes(&c)) {
-            report_ready(&c, main_pid);
-            break;
+        if (may_check && passes_start_check(c)) {
+            report_ready(c);
+            return;
         }
         took_ms = now_ms() - check_ms;
-        poll(NULL, 0, (int)(pause_ms + (took_ms > COSTLY_MS ? 4 * took_ms : took_ms)));
+        /* systemd skips ExecStop= for a unit that is starting, and with it the container's signal and time.
+         */
+        if (!is_running(unit, &(uint64_t){0})) {
+            run(ARGUMENTS("podman", "stop", "--ignore", "--", c->id), '\0', NULL);
+            return;
+        }
+        if (may_check)
+            next_ms = now_ms() + pause_ms + (took_ms > COSTLY_MS ? 4 * took_ms : took_ms);
     }
+}
+
+static bool is_unhealthy(const struct container *c)
+{
+    _cleanup_(strlist_done) struct strlist lines = {0};
+
+    run(ARGUMENTS("podman", "container", "inspect", "--format={{.State.Health.Status}}", "--", c->id), '\n',
+        &lines);
+    return strlist_has(&lines, "unhealthy");
+}
+
+static void check_run(struct container *c, const char *action)
+{
+    while (c->due_ms != UINT64_MAX && lives_until(c, c->due_ms)) {
+        const bool may_act = c->has_passed && !streq(action, START_CHECKS_NO_ACTION);
+
+        if (!passes_on_record(c) && may_act && is_unhealthy(c))
+            run(ARGUMENTS("podman", (char *)action, "--", c->id), '\0', NULL);
+    }
+}
+
+int start_checks_follow(const char *unit, const char *limit, const char *action)
+{
+    _cleanup_(container_done) struct container c = {.main_fd = -1};
+    uint64_t first_ms;
+
+    if (parse_uint64(limit, 0, INT64_MAX, &c.times.limit_ms) < 0)
+        return EXIT_FAILURE;
+    if (!await_container(unit, &c) || c.check.count == 0)
+        return EXIT_SUCCESS;
+    first_ms = first_check_ms(&c.times);
+    c.due_ms = first_ms != UINT64_MAX ? now_ms() + first_ms : UINT64_MAX;
+    if (c.times.limit_ms > 0 && !c.has_passed)
+        check_start(unit, &c);
+    check_run(&c, action);
     return EXIT_SUCCESS;
+}
+
+/* ---- the commands of the unit ---- */
+
+/* If conmon ends while systemd is busy, as with a reload, systemd refuses it as the main process. It then
+ * sees only the success of "podman run --detach". But Podman has written the container's status to the
+ * journal. */
+int start_checks_confirm(void)
+{
+    _cleanup_(freep) char *id = container_id(strtoull(getenv("MAINPID") ?: "0", NULL, 10)),
+                          *of_run = xasprintf("_SYSTEMD_INVOCATION_ID=%s", getenv("INVOCATION_ID") ?: "");
+    _cleanup_(strlist_done) struct strlist lines = {0};
+    unsigned status;
+
+    if (id != NULL)
+        return EXIT_SUCCESS;
+    run(ARGUMENTS("journalctl", "--sync"), '\n', NULL);
+    run(ARGUMENTS("journalctl", "--quiet", "--lines=1", "--output=cat", "--output-fields=PODMAN_EXIT_CODE",
+                  "PODMAN_EVENT=died", "_UID=0", of_run),
+        '\n', &lines);
+    if (lines.count == 0 || parse_unsigned(lines.items[0], 1, UINT8_MAX, &status) < 0)
+        return EXIT_SUCCESS;
+    fprintf(stderr, "<3>The container has exited with status %u\n", status);
+    return (int)status;
 }
 
 /* %n would not name a surge copy. systemd escapes some names with an underscore. The caller owns the name. */
@@ -287,15 +422,18 @@ static char *own_unit(void)
     return NULL;
 }
 
-int start_checks_launch(const char *program, const char *service, const char *kind)
+int start_checks_launch(const char *program, const char *service, const char *limit, const char *action)
 {
     _cleanup_(freep) char *unit = own_unit(),
                           *invocation = xasprintf("FOLLOWED_INVOCATION=%s", getenv("INVOCATION_ID") ?: "");
 
-    if (unit == NULL || geteuid() != 0)
-        return EXIT_SUCCESS;
+    if (unit == NULL || geteuid() != 0) {
+        fprintf(stderr, "<3>Cannot start the container's health checks: they need a service of root\n");
+        return EXIT_FAILURE;
+    }
     execlp("systemd-run", "systemd-run", "--quiet", "--collect", "--no-block", "--slice=system.slice",
-           "--property=StandardOutput=null", "--property=LogLevelMax=notice", "--unit", service, "--setenv",
-           invocation, "--", program, START_CHECKS_FOLLOW, unit, kind, NULL);
+           "--property=StandardOutput=null", "--property=LogLevelMax=notice", "--property=Restart=on-failure",
+           "--property=RestartSec=1", "--property=StartLimitIntervalSec=0", "--unit", service, "--setenv",
+           invocation, "--", program, START_CHECKS_FOLLOW, unit, limit, action, NULL);
     return EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The part of fleet-health that checks a starting container with Notify=healthy, so that the start does not
- * wait for Podman's HealthInterval= (docs/design/containers.md). If it fails, Podman's own checks end the
- * start. */
+/* The part of fleet-health that runs Podman's check of a container in place of Podman's timer, from the
+ * container's start to its end (docs/design/containers.md, "Starts and checks"). */
 #pragma once
 
 #include "fleetd/agent/health/start_arguments.h"
 
-/* Both return an exit status. */
-int start_checks_launch(const char *program, const char *service, const char *kind);
-int start_checks_follow(const char *unit, const char *kind);
+/* Each returns an exit status. */
+int start_checks_confirm(void);
+int start_checks_launch(const char *program, const char *service, const char *limit, const char *action);
+int start_checks_follow(const char *unit, const char *limit, const char *action);

@@ -318,7 +318,7 @@ def test_the_reason_has_the_last_health_check_or_podmans_error(cluster: Cluster)
     said = refusal(cluster, "apply", write(cluster, "never.container", image, "HealthCmd=echo no database; false",
                                            "HealthInterval=1s",
                                            "HealthStartPeriod=1h", "Notify=healthy", "[Service]", "TimeoutStartSec=5"))
-    assert "timed out" in said and "no database" in said, said
+    assert "is not healthy after 5s" in said and "no database" in said, said
     said = refusal(cluster, "apply", write(cluster, "lost.container", image, "Volume=/srv/missing:/data:ro"))
     assert "/srv/missing: no such file or directory" in said, said
     ctl(cluster, "destroy", "sick.service", "never.service", "lost.service")
@@ -327,12 +327,13 @@ def test_the_reason_has_the_last_health_check_or_podmans_error(cluster: Cluster)
 @lab_test(tier="long")
 def test_the_reason_skips_a_health_check_that_the_stop_has_interrupted(cluster: Cluster) -> None:
     """The second check lasts until the stop. The container outlives it by a second, so Podman has time to log it.
-    It never listens on its port, so only Podman checks it."""
+    The unit asks systemd to end its start."""
     check = "HealthCmd=mkdir /tmp/seen 2>&- && echo no database || until test -e /tmp/stop; do sleep 0.1; done; false"
     program = """Exec=sh -c 'trap "touch /tmp/stop; sleep 1; exit" TERM; while sleep 0.1; do :; done'"""
     said = refusal(cluster, "apply", write(cluster, "cut.container", f"Image={plain_image(cluster)}", program, check,
                                            "HealthInterval=3s", "HealthStartPeriod=1h", "Notify=healthy",
-                                           "[Service]", "TimeoutStartSec=10", xfleet=("Announce=8080",)))
+                                           "[Service]", "TimeoutStartSec=15", "TimeoutStartFailureMode=terminate",
+                                           xfleet=("Announce=8080",)))
     assert "its last health check ended with status 1: no database" in said, said
     ctl(cluster, "destroy", "cut.service")
 
@@ -347,7 +348,7 @@ def test_the_reason_has_the_health_check_of_the_surge_copy(cluster: Cluster) -> 
 
     ctl(cluster, "apply", revision("true"))
     said = refusal(cluster, "apply", revision("echo no database; false"))
-    assert re.search("failed beside the old one: it timed out.*health check ended with status 1: no database", said), said
+    assert re.search("the surge copy is not healthy after 10s.*health check ended with status 1: no database", said), said
     ctl(cluster, "destroy", "beside.service")
 
 

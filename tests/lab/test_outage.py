@@ -145,13 +145,17 @@ def test_no_visit_fails_in_a_rolling_reboot(cluster: Cluster) -> None:
     assert sum(shares[unit] for unit in ADDON_UNITS) < shares["fleetd"], shares
 
 
+def count_checks(host: Host, unit: str) -> int:
+    return int(inside(host, unit, "wc -l </tmp/checks") or 0)
+
+
 def wait_checks_ended(host: Host) -> None:
     wait_until(lambda: not host.show_units(["check-fleet-state@*"], ["Id"]), 60, "the start checks to end")
 
 
 @lab_test(tier="long", topic="containers", hosts=1, deadline_s=600)
 def test_a_starting_container_is_checked_often(cluster: Cluster) -> None:
-    """Podman checks once, and then after an hour. Its second failed check would kill the container."""
+    """Podman would check only after an hour."""
     def apply(name: str, *lines: str, options: tuple[str, ...] = ()) -> None:
         path = write_quadlet(host, f"{name}.container", f"Image={image}", "Notify=healthy", "HealthInterval=1h", "StopTimeout=0",
                              "HealthRetries=2", "HealthOnFailure=kill", *lines, "[X-Fleet]", "UpdateWatchSec=0")
@@ -164,7 +168,7 @@ def test_a_starting_container_is_checked_often(cluster: Cluster) -> None:
     apply("web", f"HealthCmd={count} 5", *web)
     assert inside(host, "web.service", "stat -c %u /tmp/checks") == "1000"
     apply("web", f'HealthCmd=["sh", "-c", "{count} 4"]', *web)  # It has a surge copy.
-    apply("cpu", f"HealthCmd={count} 3", "ContainerName=worker-%H", "Exec=sleep inf")
+    apply("cpu", f"HealthCmd={count} 3", "ContainerName=worker-%H", "Exec=sleep inf", "[Service]", "TimeoutStartSec=20")
 
     # As the image of a database, it passes the check while a temporary server listens on localhost.
     for name, line in (("db1", "\n".join(web[1:4])), ("db2", "PublishPort=81:8080"), ("db3", "Network=host")):
@@ -172,13 +176,14 @@ def test_a_starting_container_is_checked_often(cluster: Cluster) -> None:
         assert inside(host, f"{name}.service", "ls /tmp/real") == "/tmp/real"
     apply("hangs", f"HealthCmd={count} 3 || {{ sleep 20; false; }}", "HealthTimeout=5s")
     apply("wavers", f"HealthCmd={count} 3 && mkdir /tmp/once")
-    wait_checks_ended(host)
+    wait_until(lambda: count_checks(host, "wavers.service") >= 4, 60, "the check after the pass")
     assert podman(host, "inspect", "--format={{.State.Health.Status}}", "systemd-db1", "systemd-wavers") == "healthy\nstarting"
 
     apply("never", "HealthCmd=echo >>/tmp/checks; false", options=("--no-block",))
-    wait_until(lambda: int(inside(host, "never.service", "wc -l </tmp/checks") or 0) > 3, 60, "several checks")
+    wait_until(lambda: count_checks(host, "never.service") > 3, 60, "several checks")
     assert podman(host, "inspect", "--format={{.State.Health.FailingStreak}}", "systemd-never") in ("0", "1")
-    cluster.ctl(host, "destroy", "never.service")
+    cluster.ctl(host, "destroy", *(f"{name}.service" for name in "web cpu db1 db2 db3 hangs wavers never".split()),
+                timeout=DEADLINE_S)
     wait_checks_ended(host)
 
 
@@ -241,6 +246,7 @@ def test_a_failed_container_gets_only_its_stop_time(cluster: Cluster) -> None:
     inside(host, "sick.service", "rm /www/index.html")
     cluster.ctl(host, "start", "--no-block", write_quadlet(host, "late.container", *server, *limit, *check, url + "absent"),
                 write_quadlet(host, "silent.container", *server, "Notify=healthy", "HealthCmd=false", *limit))
-    for unit, cause in {"sick": "404 Not Found", "late": "404 Not Found", "silent": "timeout"}.items():
-        wait_until(lambda: host.run(["systemctl", "is-failed", unit], check=False).returncode == 0, 90, f"{unit} to fail")
-        wait_until(lambda: cluster.ctl(host, "status", "-n0", unit, check=False).stdout, 30, cause, accept=lambda t: cause in t)
+    wait_until(lambda: host.run(["systemctl", "is-failed", "sick"], check=False).returncode == 0, 90, "sick to fail")
+    for unit, cause in {"sick": "404 Not Found", "late": "404 Not Found", "silent": "is not healthy after 20s"}.items():
+        wait_until(lambda: cluster.ctl(host, "status", "-n0", unit, check=False).stdout, 60, cause, accept=lambda t: cause in t)
+    cluster.ctl(host, "stop", "late", "silent", timeout=60)

@@ -34,7 +34,7 @@ KINDS = {
     "`ExecPrepare=`": Kind("unit", ("fleetd/agent/prepare/command.c", "fleetd/agent/prepare/helper_unit.c")),
     "the health checker": Kind("unit", ("fleetd/agent/health/step.c",) * 2),
     # test_outage.py runs them.
-    "the start checks of a container": Kind("root", ("fleetd/agent/containers/amend.c", "programs/health/start_checks.c")),
+    "the start checks of a container": Kind("root", ("fleetd/agent/containers/checks.c", "programs/health/start_checks.c")),
     "the surge copy": Kind("unit", ("fleetd/agent/ports/surge.c",)),
     "the recorder": Kind("limits", ("fleetd/agent/files/dropin.c",), "fleet-job-done-"),
     "the gate": Kind("limits", ("fleetd/agent/jobs/run_update.c",), "fleetd-gate-"),

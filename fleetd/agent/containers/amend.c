@@ -4,12 +4,9 @@
 #include "fleetd/agent/containers/amend.h"
 
 #include "base/alloc.h"
-#include "base/libexec.h"
 #include "base/times.h"
-#include "fleetd/agent/health/start_arguments.h"
 #include "units/quadlet/flags.h"
 #include "units/quadlet/ports.h"
-#include "units/restart.h"
 #include "units/text.h"
 
 #define PODMAN_STOP_S    10u   /* Podman's default. */
@@ -196,26 +193,6 @@ static void spare_namesake(struct unit_file *service, char **command, const char
     container_add_preliminary(service, leftover);
 }
 
-/* ---- health ---- */
-
-/* With STATE_GUARD in the line, no version restarts a unit that gains or loses it. */
-static void add_start_checks(struct unit_file *service, const struct strlist *flags,
-                             const struct service_rules *rules)
-{
-    _cleanup_(freep) char *line = NULL;
-    bool is_server = false;
-
-    if (!streq(quadlet_flag_last(flags, "sdnotify") ?: "", "healthy") ||
-        quadlet_flag_last(flags, "health-startup-cmd") != NULL)
-        return;
-    for (size_t i = 0; i < rules->port_count; i++)
-        is_server = is_server || !rules->ports[i].udp;
-    line =
-        xasprintf("-%s/fleet-health " START_CHECKS_LAUNCH " check-" STATE_GUARD "${INVOCATION_ID}.service %s",
-                  libexec_directory(), is_server ? START_CHECKS_SERVER : "other");
-    unit_file_add(service, "Service", "ExecStartPre", line);
-}
-
 /* The generator's commands follow those of the user, who may need $MAINPID. */
 void container_amend(struct unit_file *service, const struct unit_file *generated, const char *unit,
                      const struct unit_file *stored, const struct requirements *r)
@@ -243,7 +220,6 @@ void container_amend(struct unit_file *service, const struct unit_file *generate
                   : xstrdup(start);
     align_stop_times(service, &command, &flags, r);
     spare_namesake(service, &command, stop, quadlet_flag_last(&flags, "name"), r);
-    add_start_checks(service, &flags, &r->service);
     free(service->options[start_at - 1].value);
     service->options[start_at - 1].value = command;
 }

@@ -9,8 +9,10 @@
 #include "base/alloc.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/podman_generator.h"
 #include "fleetd/agent/containers/amend.h"
+#include "fleetd/agent/containers/checks.h"
 #include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/service.h"
@@ -74,8 +76,8 @@ static void list_hosts(const struct preparation *p, struct strlist *ret)
     }
 }
 
-static int make_input(const struct preparation *p, const struct container_state *state, bool keeps_mounts,
-                      struct generator_input *ret, struct err *err)
+static int make_input(const struct preparation *p, const struct container_state *state,
+                      enum translation translation, struct generator_input *ret, struct err *err)
 {
     const struct quadlet *quadlet = p->requirements->quadlet;
     _cleanup_(freep) struct unit_file **companions =
@@ -94,7 +96,7 @@ static int make_input(const struct preparation *p, const struct container_state 
         .secrets = &state->secrets,
         .port_keys = keys,
         .port_key_count = p->requirements->service.all_ports ? container_list_port_keys(&p->tokens, keys) : 0,
-        .keeps_mounts = keeps_mounts,
+        .translation = translation,
     };
     int r = 0;
 
@@ -113,30 +115,64 @@ static int make_input(const struct preparation *p, const struct container_state 
     return r;
 }
 
-/* Whether the unit is running with the input that fleet 3.0 has made, and is not to be restarted. Corrected
- * mounts would restart it outside of a rollout, even for a new Description=. */
-static bool goes_on_with(const struct preparation *p, const struct generator_input *input)
+/* The newest translation that may have made the written unit. */
+static enum translation written_translation(struct revision *written)
+{
+    _cleanup_(strlist_done) struct strlist numbers = {0};
+    const struct unit_file *file = revision_file(written);
+    unsigned number;
+
+    written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_TRANSLATION, &numbers);
+    if (numbers.count > 0)
+        return parse_unsigned(numbers.items[0], 0, TRANSLATION_NEWEST, &number) < 0 ? TRANSLATION_NEWEST
+                                                                                    : number;
+    if (file != NULL && unit_file_get(file, "Service", "TimeoutAbortSec") != NULL)
+        return TRANSLATION_ABORT;
+    return TRANSLATION_MOUNTS;
+}
+
+static bool gives_written_input(const struct preparation *p, const struct container_state *state,
+                                const struct revision *written, enum translation translation)
+{
+    _cleanup_(generator_input_done) struct generator_input input = {0};
+    _cleanup_(freep) char *token = NULL;
+
+    if (make_input(p, state, translation, &input, &(struct err){0}) < 0)
+        return false;
+    token = xasprintf(CONTAINER_STEP ":" NOTE_GENERATED "%s", input.key);
+    return strlist_has(revision_tokens(written), token);
+}
+
+/* The agent writes a unit's own revision again without a restart, so that gets the newest translation. But it
+ * compares another revision with the written unit, and would restart the container for the translation alone,
+ * even after a new Description=. Such a revision keeps the translation of the running unit. */
+static enum translation choose_translation(const struct preparation *p, const struct container_state *state)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
-    _cleanup_(freep) char *token = xasprintf(CONTAINER_STEP ":" NOTE_GENERATED "%s", input->key);
+    enum translation written;
 
-    return unit != NULL && strlist_has(revision_tokens(unit->written), token) && agent_unit_is_up(unit) &&
-           p->assignment->restart <= unit->record.asked;
+    if (unit == NULL || unit->written == NULL || revision_has_hash(unit->written, p->assignment->hash))
+        return TRANSLATION_NEWEST;
+    written = written_translation(unit->written);
+    if (written == TRANSLATION_NEWEST || !agent_unit_is_up(unit) ||
+        p->assignment->restart > unit->record.asked)
+        return TRANSLATION_NEWEST;
+    for (int older = (int)written; older >= TRANSLATION_FIRST; older--)
+        if (gives_written_input(p, state, unit->written, (enum translation)older))
+            return (enum translation)older;
+    return TRANSLATION_NEWEST;
 }
 
 /* A later assignment of the revision can have other variables, addresses or credentials. */
 static int update_input(struct preparation *p, struct container_state *state, struct err *err)
 {
+    const enum translation translation = choose_translation(p, state);
     struct generator_input input = {0};
-    int r = make_input(p, state, true, &input, err);
+    const int r = make_input(p, state, translation, &input, err);
 
-    if (r >= 0 && !goes_on_with(p, &input)) {
-        generator_input_done(&input);
-        r = make_input(p, state, false, &input, err);
-    }
     if (r < 0)
         return r;
-    if (!streq(input.key, state->input.key)) {
+    if (!streq(input.key, state->input.key) || translation != state->translation) {
         podman_task_free(TAKE_PTR(state->task));
         free(TAKE_PTR(state->service));
         strlist_done(&state->differing);
@@ -146,6 +182,7 @@ static int update_input(struct preparation *p, struct container_state *state, st
     }
     generator_input_done(&state->input);
     state->input = input;
+    state->translation = translation;
     return 0;
 }
 
@@ -224,15 +261,35 @@ static void add_recreations(struct unit_file *service, const struct preparation 
     }
 }
 
-/* Whether the unit is written without container_limit_abort(), as by fleet 3.1, and is not to be restarted.
- * The new options would restart it outside of a rollout. */
-static bool keeps_slow_abort(const struct preparation *p)
+/* Applies the changes that only containers get, as far as the state's translation has them. */
+static void amend_container(struct unit_file *service, const struct preparation *p,
+                            struct container_state *state)
 {
-    const struct local_unit *unit = agent_find(p->agent, p->name);
-    const struct unit_file *file = unit != NULL ? revision_file(unit->written) : NULL;
+    const struct check_facts facts = {.unit = p->name,
+                                      .stored = p->file,
+                                      .requirements = p->requirements,
+                                      .image_has_check = state->image.has_check,
+                                      .is_root = geteuid() == 0};
+    _cleanup_(unit_file_freep) struct unit_file *trial = unit_file_new();
 
-    return file != NULL && unit_file_get(file, "Service", "TimeoutAbortSec") == NULL &&
-           p->assignment->restart <= unit->record.asked;
+    if (state->translation >= TRANSLATION_ABORT)
+        container_limit_abort(service, p->name);
+    if (state->translation >= TRANSLATION_STARTS) {
+        container_take_checks(service, &facts);
+        return;
+    }
+    UNIT_OPTION_FOREACH (option, service, NULL, NULL)
+        unit_file_add(trial, option->section, option->name, option->value);
+    state->lacks_repair |= container_take_checks(trial, &facts);
+}
+
+static void note_translation(struct preparation *p, const struct container_state *state)
+{
+    _cleanup_(freep) char *number = xasprintf("%u", (unsigned)state->translation);
+
+    container_use(p, NOTE_TRANSLATION, number);
+    if (state->lacks_repair)
+        container_use(p, NOTE_OUTDATED, "");
 }
 
 enum prepare_result container_generate(struct preparation *p, struct container_state *state)
@@ -245,8 +302,10 @@ enum prepare_result container_generate(struct preparation *p, struct container_s
     if (update_input(p, state, &err) < 0)
         return prepare_fail(p, "%s", err.text);
     container_use(p, NOTE_GENERATED, state->input.key);
-    if (state->service != NULL)
+    if (state->service != NULL) {
+        note_translation(p, state);
         return PREPARE_DONE;
+    }
     directory = directory_of(p, state);
     done = podman_file_read(directory, DONE_FILE);
     if (done == NULL || state->task != NULL)
@@ -259,9 +318,11 @@ enum prepare_result container_generate(struct preparation *p, struct container_s
     }
     add_recreations(amended, p, state);
     container_amend(amended, generated, p->name, p->file, p->requirements);
-    if (p->requirements->quadlet->kind == QUADLET_CONTAINER && !keeps_slow_abort(p))
-        container_limit_abort(amended, p->name);
+    state->lacks_repair = state->translation < TRANSLATION_MOUNTS;
+    if (p->requirements->quadlet->kind == QUADLET_CONTAINER)
+        amend_container(amended, p, state);
     state->service = container_service(amended, p->file, &state->input);
+    note_translation(p, state);
     return PREPARE_DONE;
 }
 

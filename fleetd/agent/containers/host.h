@@ -17,7 +17,8 @@ struct agent_podman {
     char *owned_directory; /* On disk (owned.h). */
     struct podman_task *tasks;
     struct image_pull *pulls;
-    struct name_map seen; /* Of struct image, by podman_image_key(). */
+    struct name_map seen;   /* Of struct image, by podman_image_key(). */
+    struct name_map starts; /* The containers that wait for their first check, by unit (late_start.c). */
     struct owned_thing *owned;
     struct tag_query *queries;
     struct podman_task *sweep; /* The present task of sweep.c; NULL: none. */

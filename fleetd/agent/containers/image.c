@@ -36,7 +36,8 @@ static void read_quoted(const char *output, const char *key, struct strlist *ret
 
 bool image_read(const char *output, struct image *ret)
 {
-    _cleanup_(strlist_done) struct strlist ids = {0}, layers = {0}, digests = {0}, architectures = {0};
+    _cleanup_(strlist_done) struct strlist ids = {0}, layers = {0}, digests = {0}, architectures = {0},
+                                           check = {0};
 
     podman_output_values(output, "image", &ids);
     if (ids.count == 0 || !read_id(ids.items[0], ret->id))
@@ -57,6 +58,8 @@ bool image_read(const char *output, struct image *ret)
     podman_output_values(output, "tag", &ret->tags);
     read_quoted(output, "volume", &ret->volumes);
     read_quoted(output, "port", &ret->ports);
+    read_quoted(output, "check", &check);
+    ret->has_check = check.count > 0 && !streq(check.items[0], "NONE");
     return true;
 }
 
@@ -70,6 +73,7 @@ void image_copy(struct image *to, const struct image *from)
     strlist_copy(&to->tags, &from->tags);
     strlist_copy(&to->volumes, &from->volumes);
     strlist_copy(&to->ports, &from->ports);
+    to->has_check = from->has_check;
 }
 
 void image_done(struct image *image)

@@ -17,6 +17,7 @@
     "{{range .RepoDigests}}digest {{.}}\n{{end}}{{range .RepoTags}}tag {{.}}\n{{end}}"    \
     "{{range $path, $_ := .Config.Volumes}}volume {{printf \"%q\" $path}}\n{{end}}"       \
     "{{range $port, $_ := .Config.ExposedPorts}}port {{printf \"%q\" $port}}\n{{end}}"    \
+    "{{with .HealthCheck}}{{range .Test}}check {{printf \"%q\" .}}\n{{end}}{{end}}"       \
     "arch {{printf \"%q\" .Architecture}}"
 
 /* A listing is the output of this command. */
@@ -32,6 +33,7 @@ struct image {
     struct strlist tags;    /* "REPOSITORY:TAG" */
     struct strlist volumes; /* The paths of its VOLUME instructions. */
     struct strlist ports;   /* Those of its EXPOSE instructions: "80/tcp". */
+    bool has_check;         /* It has a HEALTHCHECK. */
 };
 
 /* 'ret' must be all zero. Returns whether the output describes an image. */

@@ -470,7 +470,7 @@ static int add_unit(struct generator_input *input, const struct input_request *r
     for (size_t i = 0; i < request->file->count; i++)
         if (generator_reads_section(request->file->options[i].section))
             copy_option(file, request, &request->file->options[i]);
-    if (!request->keeps_mounts)
+    if (request->translation >= TRANSLATION_MOUNTS)
         correct_mounts(file, request);
     if (quadlet->kind == QUADLET_CONTAINER) {
         complete_container(file, request);

@@ -6,6 +6,7 @@
  * are, and service.h adds the other sections to the result. */
 #pragma once
 
+#include "fleetd/agent/containers/translation.h"
 #include "fleetd/agent/prepare/written_unit.h"
 #include "units/quadlet/quadlet.h"
 #include "units/requirements.h"
@@ -25,7 +26,7 @@ struct input_request {
     const struct strlist *secrets; /* "NAME=PODMAN-NAME" for each Secret= that is a credential. */
     const unsigned *port_keys;     /* Of the ports that AllPorts=yes needs on the host (units/service.h). */
     size_t port_key_count;
-    bool keeps_mounts; /* Makes the input of fleet 3.0, without the corrections of shipped_mounts.h. */
+    enum translation translation;
 };
 
 struct input_file {

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
+#include "fleetd/agent/health/status.h"
 #include "fleetd/agent/systemd/journal_fields.h"
 
 #define WORDS_MAX   300u  /* Bytes. */
@@ -125,6 +126,20 @@ static char *find_failed_check(sd_journal *journal, const char *container, uint6
     return earlier != NULL ? earlier : TAKE_PTR(last);
 }
 
+/* What fleet's own checker has said last, if it still waits for the first pass. */
+static char *find_awaited_check(sd_journal *journal, const char *service, uint64_t since_us)
+{
+    _cleanup_(freep) char *by = xasprintf("_SYSTEMD_UNIT=%s", service), *message = NULL, *words = NULL;
+
+    if (!seek_last(journal, by, "_COMM=" HEALTH_PROCESS) || !step_back(journal, since_us))
+        return NULL;
+    message = read_value(journal, "MESSAGE");
+    if (!str_has_prefix(message, HEALTH_WAITING))
+        return NULL;
+    words = plain(message + strlen(HEALTH_WAITING));
+    return xasprintf("its last health check failed: %s", words);
+}
+
 /* A surge copy has the label of its unit, whose own container passes its checks. */
 char *container_failed_check(sd_journal *journal, const char *service, uint64_t since_us)
 {
@@ -133,7 +148,7 @@ char *container_failed_check(sd_journal *journal, const char *service, uint64_t 
     if (!seek_last(journal, by, "PODMAN_EVENT=start") || !step_back(journal, since_us))
         return NULL;
     id = read_value(journal, "PODMAN_ID");
-    return find_failed_check(journal, id, since_us);
+    return find_failed_check(journal, id, since_us) ?: find_awaited_check(journal, service, since_us);
 }
 
 char *container_health_fault(sd_journal *journal, const char *unit, uint64_t since_us)
@@ -169,5 +184,7 @@ char *container_last_words(sd_journal *journal, const char *unit, uint64_t since
     const uint64_t checks_us = since_us > start_us + CHECK_AGE_US ? since_us - CHECK_AGE_US : start_us;
     char *check = find_failed_check(journal, unit, checks_us);
 
-    return check != NULL ? check : find_error(journal, unit, since_us);
+    if (check == NULL)
+        check = find_error(journal, unit, since_us);
+    return check ?: find_awaited_check(journal, unit, since_us);
 }

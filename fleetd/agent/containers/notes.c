@@ -52,6 +52,10 @@ char *container_warning(const struct revision *written)
                                "and Podman cannot change it: use a new name, or remove it with podman %s rm",
                                kind, files.items[i], kind));
     }
+    if (strlist_has(revision_tokens(written), CONTAINER_STEP ":" NOTE_OUTDATED))
+        strlist_add(&parts,
+                    "it runs as an older version of fleet has set it up, which may kill a slow start or "
+                    "let it change its files: restart it with fleetctl restart");
     return strlist_join(&parts, "; ");
 }
 

@@ -15,6 +15,9 @@
 #define NOTE_NAME      "name="      /* Podman's name of the container. */
 #define NOTE_POD       "pod="       /* Podman's name of the pod, in the pod's own unit. */
 
+#define NOTE_TRANSLATION "translation=" /* Its enum translation. Versions before 3.3 do not write it. */
+#define NOTE_OUTDATED    "outdated"     /* A newer translation would protect its data or files. */
+
 #define NOTES_MAX 4u /* Of one kind of warning. */
 
 /* A token with 'value', which may be any text. The caller owns it. */

@@ -22,8 +22,10 @@ struct container_state {
 
     struct strlist secrets; /* As in struct input_request. */
     struct generator_input input;
-    char *service;            /* NULL: the generator has not run. */
-    size_t next_resource;     /* An index in 'input'. */
+    enum translation translation; /* Of 'input' and 'service'. */
+    bool lacks_repair;            /* A newer translation would protect the unit's data or files. */
+    char *service;                /* NULL: the generator has not run. */
+    size_t next_resource;         /* An index in 'input'. */
     struct strlist differing; /* The files of networks and volumes that the host has in another version. */
     bool has_secrets;
     struct strlist bridges; /* Of all networks of Podman, if the unit names one. */

@@ -3,9 +3,12 @@
 
 #include "fleetd/agent/containers/step.h"
 
+#include <sys/param.h>
+
 #include "base/alloc.h"
 #include "fleetd/agent/containers/cleanup.h"
 #include "fleetd/agent/containers/generator.h"
+#include "fleetd/agent/containers/late_start.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
 #include "fleetd/agent/containers/queries.h"
@@ -113,9 +116,10 @@ void containers_start(struct agent *agent, const struct agent_config *config)
 
 uint64_t containers_advance(struct agent *agent)
 {
-    const uint64_t queries_ms = tag_queries_advance(agent), sweep_ms = sweep_advance(agent);
+    const uint64_t queries_ms = tag_queries_advance(agent), sweep_ms = sweep_advance(agent),
+                   starts_ms = late_starts_advance(agent);
 
-    return queries_ms < sweep_ms ? queries_ms : sweep_ms;
+    return MIN(MIN(queries_ms, sweep_ms), starts_ms);
 }
 
 void containers_close(struct agent *agent)
@@ -126,6 +130,7 @@ void containers_close(struct agent *agent)
     podman_task_free(agent->podman.sweep);
     image_forget_seen(agent, NULL);
     owned_done(agent);
+    name_map_done(&agent->podman.starts, NULL);
     free(agent->podman.directory);
     free(agent->podman.owned_directory);
     agent->podman = (struct agent_podman){.version = ""};

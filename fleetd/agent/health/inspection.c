@@ -102,7 +102,9 @@ static void probe_ports(struct inspection *inspection, const char *address)
 static void probe_container(struct inspection *inspection, sd_journal *journal)
 {
     const uint64_t now_us = uv_hrtime() / 1000;
-    char *fault = container_health_fault(journal, name_map_name(inspection), inspection->healthy_us);
+    char *fault = inspection->starting_us != 0
+                      ? container_failed_check(journal, name_map_name(inspection), inspection->starting_us)
+                      : container_health_fault(journal, name_map_name(inspection), inspection->healthy_us);
 
     if (fault != NULL)
         add_fault(inspection, PROBE_HEALTH, fault);

@@ -22,12 +22,13 @@ struct inspection {
     size_t port_count;
     uint32_t optional; /* These ports have no fault until they have served. */
     bool is_container, is_translated, has_checker;
-    pid_t checker;       /* 0: it was not found. */
-    uint64_t healthy_us; /* When Podman was last known to have no complaint (CLOCK_MONOTONIC). */
-    uint64_t passed;     /* The probes that have ever passed. */
-    uint32_t serving;    /* The ports that have passed this time. */
-    char fault[256];     /* "": all probes have passed this time. */
-    bool is_regression;  /* The probe with that fault is in 'passed'. */
+    uint64_t starting_us; /* Of a surge copy that is not active yet: when it began (CLOCK_MONOTONIC); or 0. */
+    pid_t checker;        /* 0: it was not found. */
+    uint64_t healthy_us;  /* When Podman was last known to have no complaint (CLOCK_MONOTONIC). */
+    uint64_t passed;      /* The probes that have ever passed. */
+    uint32_t serving;     /* The ports that have passed this time. */
+    char fault[256];      /* "": all probes have passed this time. */
+    bool is_regression;   /* The probe with that fault is in 'passed'. */
 };
 
 struct inspection_round {

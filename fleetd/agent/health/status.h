@@ -3,7 +3,8 @@
  */
 #pragma once
 
-#define HEALTH_FAILED_STATUS "Health check failed: " /* The reason follows. */
-#define HEALTH_REASON_MAX    128u                    /* Bytes of it that the agent reports. */
-#define HEALTH_PROCESS       "fleet-health"          /* The name of the process that checks. */
-#define HEALTH_COMMAND       "/fleet-health --"      /* In a written unit that has a check. */
+#define HEALTH_FAILED_STATUS "Health check failed: "                  /* The reason follows. */
+#define HEALTH_WAITING       "Waiting for the health check to pass: " /* In the journal. The reason follows. */
+#define HEALTH_REASON_MAX    128u               /* Bytes of it that the agent reports. */
+#define HEALTH_PROCESS       "fleet-health"     /* The name of the process that checks. */
+#define HEALTH_COMMAND       "/fleet-health --" /* In a written unit that has a check. */

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetd/agent/containers/cleanup.h"
+#include "fleetd/agent/containers/late_start.h"
 #include "fleetd/agent/containers/service.h"
 #include "fleetd/agent/health/serving.h"
 #include "fleetd/agent/health/urls.h"
@@ -30,6 +31,8 @@
 /* The kernel has no event for a new listening socket. */
 #define POLL_MS      100u
 #define IDLE_POLL_MS 1000u
+
+#define REASON_MS 6000u /* How long a late start waits for the output of its last check. */
 
 #define REVISION_TOKEN SURGE_STEP ":revision="
 #define REQUIRED_TOKEN SURGE_STEP ":required="
@@ -54,8 +57,10 @@ struct surge {
     struct agent_ports ports;
     struct inspection inspection;
     uint32_t required; /* The ports that take over from those that the unit has served (units/port_set.h). */
-    uint64_t up_ms;    /* When its start has ended; 0: not yet. */
-    uint64_t late;     /* The generation for which it has not served those ports in time; 0: none. */
+    uint64_t
+        begin_ms;   /* When the start of a container without a timeout began (late_start.h); otherwise 0. */
+    uint64_t up_ms; /* When its start has ended; 0: not yet. */
+    uint64_t late;  /* The generation for which it has not served those ports in time; 0: none. */
     struct url_watch *urls;   /* NULL: its URLs are not requested. */
     uint64_t required_urls;   /* As in UrlOrder. */
     bool has_outside_sockets; /* Its sockets cannot be told from a stranger's. */
@@ -376,6 +381,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     text = xasprintf("%s%s", settings->masks, service);
     *state = surge_new(p->agent, p->unit, p->assignment->hash, text, &tokens);
     p->unit->surge->preparation = p;
+    p->unit->surge->begin_ms = late_start_applies(settings->file) ? uv_now(p->agent->loop) : 0;
     p->unit->surge->has_outside_sockets = sandbox_has_outside_sockets(settings->file);
     agent_log(p->unit->name, LOG_INFO, "starting a surge copy of its new revision");
     prepare_wake_in(p, POLL_MS);
@@ -415,6 +421,37 @@ static enum prepare_result begin(struct preparation *p, void **state)
     if (*state != NULL)
         plan_probe(p, *state, written);
     return result;
+}
+
+/* A container is not ended for a slow start. The leader decides whether the rollout waits for it. */
+static enum prepare_result await_check(struct preparation *p, struct surge *surge)
+{
+    const uint64_t limit_ms = p->requirements->time_to_serve.ms,
+                   age_ms = uv_now(p->agent->loop) - surge->begin_ms;
+    _cleanup_(freep) char *text = late_start_text(limit_ms);
+    const char *fault;
+
+    if (age_ms < limit_ms) {
+        prepare_wake_in(p, limit_ms - age_ms);
+        return prepare_wait_unlimited(p, "starting the new copy beside the old one");
+    }
+    serving_add_surge(p->agent, surge->helper->name,
+                      &(struct inspection){.is_container = true, .starting_us = surge->begin_ms * 1000});
+    serving_ports(p->agent, surge->helper->name, &fault);
+    prepare_wake_in(p, IDLE_POLL_MS);
+    if (fault[0] == '\0' && age_ms < limit_ms + REASON_MS)
+        return prepare_wait_unlimited(p, "starting the new copy beside the old one");
+    if (surge->late != p->assignment->generation)
+        agent_unit_mark_unreported(p->agent, surge->unit);
+    surge->late = p->assignment->generation;
+    return prepare_wait_unlimited(p, "the surge copy %s%s%s", text, fault[0] != '\0' ? ": " : "", fault);
+}
+
+static void end_check(struct surge *surge)
+{
+    serving_remove_surge(surge->agent, surge->helper->name);
+    surge->begin_ms = surge->late = 0;
+    agent_unit_mark_unreported(surge->agent, surge->unit);
 }
 
 /* A late surge copy runs on until PrepareTimeoutSec=. The leader decides whether the rollout waits for it. */
@@ -518,7 +555,10 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     if (surge->helper->state == HELPER_FAILED)
         return prepare_fail(p, "the new revision failed beside the old one: %s", surge->helper->failure);
     if (surge->helper->state != HELPER_UP)
-        return prepare_wait(p, "starting the new copy beside the old one");
+        return surge->begin_ms != 0 ? await_check(p, surge)
+                                    : prepare_wait(p, "starting the new copy beside the old one");
+    if (surge->begin_ms != 0)
+        end_check(surge);
     if (surge->state == SURGE_STARTING)
         watch_urls(p, surge);
     if (surge->state == SURGE_STARTING && (result = await_ports(p, surge)) != PREPARE_DONE)

@@ -96,6 +96,8 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
             unit->error.kind = AGENT_ERROR_UNEXPLAINED;
         if (streq(result, "failed") || streq(result, "timeout"))
             failure_reason_ask(agent, unit, unit->job.asked_us);
+    } else if (streq(unit->record.result, "timeout")) { /* The start was late (containers/late_start.h). */
+        agent_unit_set_error(agent, unit, NULL);
     }
     if (!unit->job.signalled) /* The unit was active already, so no signal had its states. */
         unit->state.known = false;

@@ -44,8 +44,11 @@ static enum unit_fate judge(const struct scheduler *scheduler, const struct regi
             trial_applies_to(unit) && (unit->target[0] == '\0' || streq(unit->target, move->to))
                 ? trial_judge_unit(scheduler, unit, move->to, trial->since_ms)
                 : FATE_GOOD;
+        /* A planned move has stopped the unit in order, so its start has nothing to recover. */
+        const bool is_late = fate == FATE_OPEN && !move_is_failover(move) && copy_is_late(report, unit) &&
+                             copy_has_reached(report, unit->generation);
 
-        if (fate == FATE_DOWN) {
+        if (fate == FATE_DOWN || is_late) {
             _cleanup_(freep) char *why =
                 report->restarts >= TRIAL_RESTARTS && !copy_has_failed(report)
                     ? xasprintf("it keeps restarting (%s)", report->details->last_exit)

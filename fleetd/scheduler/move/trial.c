@@ -25,6 +25,8 @@ enum unit_fate trial_judge_unit(const struct scheduler *scheduler, const struct 
     if (report == NULL || !trial_applies_to(unit) || !streq(unit->target, machine_id) ||
         !attempt_can_ask(scheduler, machine_id) || host->is_stopping)
         return FATE_OPEN;
+    if (copy_is_late(report, unit)) /* It may be recovering from a crash. */
+        return FATE_OPEN;
     fate = scheduler_unit_fate(scheduler, host, unit, unit->generation, &(uint64_t){0});
     if (fate == FATE_GOOD && !unit->requirements->job.ends && str_has_suffix(unit->name, ".service") &&
         scheduler->now_ms < host_report_since_ms(host, unit->name) + unit->requirements->update.watch_ms)

@@ -78,6 +78,8 @@ enum condition scheduler_condition(const struct scheduler *scheduler, const stru
     }
     if (copy_has_run(host_report(host, unit->name)) && condition >= CONDITION_WAITING)
         condition = CONDITION_RUNNING;
+    if (copy_has_finished(host_report(host, unit->name), unit) && condition == CONDITION_ACTIVE)
+        condition = CONDITION_FINISHED;
     *ret_reason = condition <= CONDITION_WAITING ? TAKE_PTR(why) : NULL;
     return condition;
 }

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/drains/drain.h"
@@ -247,7 +248,7 @@ static char *ended_text(const struct registry_unit *unit, const struct copy_stat
                          "Restart=always is sure to restart it",
                          what);
     if (!systemd_restarts(unit, copy))
-        return xasprintf("%s; if it is meant to exit, set Type=oneshot", what);
+        return xasprintf("%s; if it is meant to exit, %s", what, unit_exit_advice(unit));
     return report->details->last_exit[0] != '\0'
                ? xasprintf("%s; it last ended with %s", what, report->details->last_exit)
                : xstrdup(what);

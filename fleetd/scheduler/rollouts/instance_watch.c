@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/mirrors/health.h"
@@ -120,7 +121,8 @@ static char *ended_text(const struct scheduler *scheduler, const struct instance
 
     if (condition[0] != '\0')
         return xasprintf("systemd did not start it on %s: %s is not met", host, condition);
-    return xasprintf("exited on %s; if the service is meant to exit, set Type=oneshot", host);
+    return xasprintf("exited on %s; if the service is meant to exit, %s", host,
+                     unit_exit_advice(instance->unit));
 }
 
 static bool is_as_wanted(const struct instance *instance, const struct instance_watch *watch)
@@ -310,6 +312,23 @@ static bool observe_ports(const struct scheduler *scheduler, const struct instan
     return true;
 }
 
+/* Returns whether the instance's container is late. As after a late port, the rollout continues by itself. */
+static bool observe_late_start(const struct scheduler *scheduler, const struct instance *instance,
+                               struct instance_watch *watch)
+{
+    const struct scheduler_report *report = host_report(instance->host, instance->unit->name);
+
+    if (outcome_of(instance) != OUTCOME_FAILED || !copy_is_late(report, instance->unit))
+        return false;
+    watch->up_ms = 0;
+    watch->lacks_port = true;
+    watch->is_writing = registry_is_sticky(scheduler->registry, instance->unit->requirements);
+    set_state(watch, INSTANCE_FAILED,
+              xasprintf("on %s, %s", scheduler_hostname(scheduler, instance->host->id),
+                        report->error[0] != '\0' ? report->error : "it is not healthy yet"));
+    return true;
+}
+
 /* The URLs are requested during UpdateWatchSec=, so the watch goes on. */
 static void observe_urls(const struct scheduler *scheduler, const struct instance *instance,
                          struct instance_watch *watch)
@@ -350,7 +369,7 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);
-    if (observe_ports(scheduler, instance, watch))
+    if (observe_ports(scheduler, instance, watch) || observe_late_start(scheduler, instance, watch))
         return;
     if (!is_as_wanted(instance, watch)) {
         observe_trouble(scheduler, instance, watch);
@@ -413,7 +432,7 @@ void instance_watch_update(struct scheduler *scheduler, const struct registry_re
         if (!rollout_has_begun_again(rollout) || watch->outdated || watch->state != INSTANCE_GOOD)
             watch->generation = watch->run = watch->up_ms = 0;
     }
-    watch->stale = watch->lacks_port = watch->has_passed_urls = false;
+    watch->stale = watch->lacks_port = watch->is_writing = watch->has_passed_urls = false;
     watch->outdated = instance->outdated;
     watch->due_ms = UINT64_MAX;
     if (steady && host->state == MACHINE_HUNG && !scheduler_lease_runs_out(host, instance->unit))

@@ -356,6 +356,9 @@ static char *rollback_obstacle(const struct review *r, struct rollback_group *gr
         return xstrdup("cannot roll back: no earlier revision was healthy");
     if (restarts_healthy(r))
         return xstrdup("not rolling back: this is a restart of a revision that was healthy");
+    for (const struct instance_watch *watch = r->view->watches; watch != NULL; watch = watch->next)
+        if (watch->is_writing)
+            return xstrdup("not rolling back, because a stop could leave its data half written");
     return rollback_group_check(group, check_rollbacks, &context, &err) < 0
                ? xasprintf("not rolling back: %s", err.text)
                : NULL;

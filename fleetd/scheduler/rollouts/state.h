@@ -22,11 +22,13 @@ struct instance_watch {
      * it. */
     bool unproven;
     enum instance_state state;
-    char *why;            /* Of the state, for people; "": it is good. */
-    bool placed;          /* A machine has carried out the new content. */
-    bool outdated;        /* The rollout has not updated the instance. */
-    bool was_active;      /* It was active with the old content. */
-    bool lacks_port;      /* That, or a URL, is the reason for its state. */
+    char *why;       /* Of the state, for people; "": it is good. */
+    bool placed;     /* A machine has carried out the new content. */
+    bool outdated;   /* The rollout has not updated the instance. */
+    bool was_active; /* It was active with the old content. */
+    bool lacks_port; /* That, a URL or a late start is the reason for its state. */
+    bool
+        is_writing; /* Its start is late, and it has data: a stop could cut an import or a migration short. */
     bool has_passed_urls; /* The rollout has started its copy, and no URL holds that up. */
     uint64_t due_ms;      /* When the state changes if nothing happens; UINT64_MAX: never. */
     /* With the new content, since the rollout began or was resumed: */

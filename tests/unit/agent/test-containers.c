@@ -12,12 +12,14 @@
 
 #include "base/alloc.h"
 #include "fleetd/agent/containers/amend.h"
+#include "fleetd/agent/containers/checks.h"
 #include "fleetd/agent/containers/commands.h"
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
 #include "fleetd/agent/containers/service.h"
 #include "units/quadlet/flags.h"
+#include "units/quadlet/start_limit.h"
 #include "units/restart.h"
 
 #define HEX(c) c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c
@@ -76,7 +78,8 @@ static int try_input(struct example example, struct generator_input *ret)
                                                      .image = "r/web@" DIGEST,
                                                      .variables = example.variables,
                                                      .hosts = &hosts,
-                                                     .secrets = &secrets},
+                                                     .secrets = &secrets,
+                                                     .translation = TRANSLATION_NEWEST},
                              ret, NULL);
     for (size_t i = 0; i < ARRAY_SIZE(companions); i++)
         unit_file_free(companions[i]);
@@ -331,17 +334,68 @@ static void the_command_gets_inner_ports_and_the_stop_time(void **state)
     }
 }
 
-static void start_checks_restart_no_stored_container(void **state)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = stored(&(struct example){.text = WEB}),
-                                                *service = unit_file_new();
-    _cleanup_(unit_file_freep) struct unit_file *before =
-        parse("[Service]\nExecStart=podman run --sdnotify=healthy i\n");
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, "web.service");
+#define GATES      "--sdnotify=healthy --health-cmd c "
+#define CHECKER    "/fleet-health starting check-" STATE_GUARD "${INVOCATION_ID}.service "
+#define NO_TIMER   "Environment=DISABLE_HC_SYSTEMD=true\n"
+#define NO_TIMEOUT "TimeoutStartSec=infinity\n"
 
-    container_amend(service, before, "web.service", file, r);
-    assert_has(unit_file_last(service, "Service", "ExecStartPre"), "/fleet-health starting ");
-    assert_int_equal(unit_difference(before, service), UNIT_DIFFERS_OUTSIDE);
+static void nothing_kills_a_container_before_it_is_healthy(void **state)
+{
+    static const struct {
+        const char *own, *flags;
+        const char *has, *lacks; /* In the result. With 'has' NULL, nothing changes. */
+        bool image_has_check, is_user;
+    } cases[] = {
+        {.own = "", "--sdnotify=conmon", NULL},
+        {.own = "", "--health-cmd none", NULL, .image_has_check = true},
+        {.own = "", "--no-healthcheck", NULL, .image_has_check = true},
+        {.own = "", "--sdnotify=conmon", CHECKER "0 none\n", NO_TIMEOUT, .image_has_check = true},
+        {.own = "", GATES, CHECKER "90000 none\n" NO_TIMEOUT START_LIMIT_OPTION "=90000ms\n"},
+        {.own = "",
+         GATES,
+         "ExecStopPost=-/usr/bin/env -u DISABLE_HC_SYSTEMD /usr/bin/podman rm -f n\n" NO_TIMER},
+        {.own = "", GATES "--health-on-failure kill", CHECKER "90000 kill\n", "health-on-failure"},
+        {.own = "", GATES "--health-on-failure=restart", CHECKER "90000 stop\n", "health-on-failure"},
+        {.own = "",
+         GATES "--health-on-failure kill --health-on-failure=none",
+         " none\n",
+         "health-on-failure kill"},
+        {.own = "",
+         GATES "--health-on-failure kill --health-on-failure=stop",
+         " stop\n",
+         "health-on-failure"},
+        {.own = "[Service]\nTimeoutStartSec=5\n", GATES, START_LIMIT_OPTION "=5000ms\n"},
+        {.own = "[Service]\nTimeoutStartSec=infinity\n", GATES, CHECKER, START_LIMIT_OPTION},
+        {.own = "[Service]\nTimeoutStartFailureMode=kill\n", GATES, CHECKER, NO_TIMEOUT},
+        {.own = "[X-Fleet]\nHealthCheck=tcp://localhost:1\n", "--sdnotify=conmon", NO_TIMEOUT, NO_TIMER},
+        {.own = "", GATES "--health-startup-cmd c", NO_TIMEOUT, NO_TIMER},
+        {.own = "[Service]\nUser=ann\n", GATES, NO_TIMEOUT, NO_TIMER},
+        {.own = "", GATES, NO_TIMEOUT, NO_TIMER, .is_user = true},
+        {.own = "[Service]\nType=oneshot\n", "--rm", NO_TIMER, CHECKER, .image_has_check = true},
+        {.own = "[Service]\nType=oneshot\n", "--health-on-failure kill", NULL, .image_has_check = true},
+        {.own = "[Service]\nRemainAfterExit=yes\n", "--sdnotify=conmon", "/fleet-health confirm\n"},
+        {.own = "[Service]\nRemainAfterExit=yes\nType=oneshot\n", "--rm", NULL},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *own = xasprintf(WEB "%s", cases[i].own), *result = NULL,
+                              *text = xasprintf("[Service]\nExecStart=/usr/bin/podman run %s i\n"
+                                                "ExecStopPost=-/usr/bin/podman rm -f n\n",
+                                                cases[i].flags);
+        _cleanup_(unit_file_freep) struct unit_file *file = stored(&(struct example){.text = own}),
+                                                    *service = parse(text);
+        _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, "web.service"),
+                                                          *written = NULL;
+        const struct check_facts facts = {"web.service", file, r, cases[i].image_has_check,
+                                          !cases[i].is_user};
+
+        assert_int_equal(container_take_checks(service, &facts), cases[i].has != NULL);
+        result = unit_file_serialize(service, NULL);
+        assert_has(result, cases[i].has ?: text);
+        assert_true(cases[i].lacks == NULL || strstr(result, cases[i].lacks) == NULL);
+        written = requirements_new(service, "web.service");
+        assert_true(strstr(result, NO_TIMEOUT) == NULL || written->time_to_serve.ms == r->time_to_serve.ms);
+    }
 }
 
 static void only_a_bridge_without_the_option_loses_its_isolation(void **state)
@@ -577,7 +631,7 @@ int main(void)
         cmocka_unit_test(no_value_becomes_a_second_option),
         cmocka_unit_test(flags_have_one_form_and_end_at_the_image),
         cmocka_unit_test(the_command_gets_inner_ports_and_the_stop_time),
-        cmocka_unit_test(start_checks_restart_no_stored_container),
+        cmocka_unit_test(nothing_kills_a_container_before_it_is_healthy),
         cmocka_unit_test(only_a_bridge_without_the_option_loses_its_isolation),
         cmocka_unit_test(other_spellings_mean_the_same),
         cmocka_unit_test(the_service_stands_alone),

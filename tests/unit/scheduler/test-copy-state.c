@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "tests/unit/support/scheduler-world.h"
+#include "units/quadlet/quadlet.h"
 
 static const struct row {
     const char *active;
@@ -182,11 +183,48 @@ static void test_a_reloading_copy_serves_for_all(void **state)
     world_done(&w);
 }
 
+static void test_late_and_finished_containers(void **state)
+{
+    static const struct {
+        const char *active, *sub, *result;
+        unsigned restarts;
+        bool is_late, has_finished;
+    } cases[] = {
+        {"activating", "start", "timeout", 0, true, false},
+        {"activating", "start-post", "timeout", 0, true, false},
+        {"activating", "start", "done", 0, false, false},
+        {"activating", "start", "failed", 1, false, false},
+        {"activating", "auto-restart", "timeout", 0, false, false}, /* An older host has killed it. */
+        {"activating", "start", "timeout", 1, false, false},
+        {"failed", "failed", "timeout", 0, false, false},
+        {"active", "running", "timeout", 0, false, false},
+        {"active", "exited", "done", 0, false, true},
+        {"inactive", "dead", "done", 0, false, false},
+    };
+    struct requirements rules = {.quadlet = &(struct quadlet){0}};
+    const struct registry_unit plain = service(UNIT_STATE_LAUNCHED), container = {.requirements = &rules};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(report_done) struct scheduler_report report = {0};
+        Fleet__UnitReport message = FLEET__UNIT_REPORT__INIT;
+
+        message.active_state = (char *)cases[i].active;
+        message.sub_state = (char *)cases[i].sub;
+        message.result = (char *)cases[i].result;
+        message.restarts = cases[i].restarts;
+        report_set(&report, &message);
+        assert_int_equal(copy_is_late(&report, &container), cases[i].is_late);
+        assert_int_equal(copy_has_finished(&report, &container), cases[i].has_finished);
+        assert_false(copy_is_late(&report, &plain) || copy_has_finished(&report, &plain));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_states),
         cmocka_unit_test(test_no_report),
+        cmocka_unit_test(test_late_and_finished_containers),
         cmocka_unit_test(test_generations),
         cmocka_unit_test(test_each_field_changes_a_report),
         cmocka_unit_test(test_a_reloading_copy_serves_for_all),

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "units/health/first_check.h"
 #include "units/health/target.h"
 #include "units/requirements.h"
 #include "units/restart.h"
@@ -181,12 +182,36 @@ static void responses_are_judged(void **state)
         assert_int_equal(health_response_judge(cases[i].text, &line), cases[i].response);
 }
 
+static void the_first_check_is_no_earlier_than_under_docker(void **state)
+{
+    static const struct {
+        struct check_times times;
+        uint64_t ms;
+    } cases[] = {
+        {{.interval_ms = 30000}, 30000},
+        {{.interval_ms = 1000, .limit_ms = 90000}, 1000},
+        {{.interval_ms = 1000, .start_period_ms = 10000}, 5000},
+        {{.interval_ms = 30000, .start_period_ms = 120000, .limit_ms = 240000}, 30000},
+        {{.interval_ms = 3600000, .limit_ms = 90000}, 45000},
+        {{.interval_ms = 3600000}, 3600000},
+        {{.limit_ms = 90000}, 30000},
+        {{0}, UINT64_MAX},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
+        assert_int_equal(first_check_ms(&cases[i].times), cases[i].ms);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(mistakes_are_refused),     cmocka_unit_test(surprises_are_warned_of),
-        cmocka_unit_test(a_changed_check_restarts), cmocka_unit_test(systemd_replaces_only_specifiers),
-        cmocka_unit_test(variables_are_replaced),   cmocka_unit_test(responses_are_judged),
+        cmocka_unit_test(the_first_check_is_no_earlier_than_under_docker),
+        cmocka_unit_test(mistakes_are_refused),
+        cmocka_unit_test(surprises_are_warned_of),
+        cmocka_unit_test(a_changed_check_restarts),
+        cmocka_unit_test(systemd_replaces_only_specifiers),
+        cmocka_unit_test(variables_are_replaced),
+        cmocka_unit_test(responses_are_judged),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
