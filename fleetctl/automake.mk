@@ -13,6 +13,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/addons/shipped.c fleetctl/addons/shipped.h \
 	fleetctl/check_host/check_host.c \
 	fleetctl/check_host/checks.c fleetctl/check_host/checks.h \
+	fleetctl/check_host/container.c fleetctl/check_host/container.h \
 	fleetctl/check_host/facts.c fleetctl/check_host/facts.h \
 	fleetctl/check_host/firewall.c fleetctl/check_host/firewall.h \
 	fleetctl/check_host/member.c fleetctl/check_host/member.h \

@@ -88,6 +88,27 @@ static json_t *check_podman(const struct host_facts *f)
     return OK("version %s", f->quadlet.text);
 }
 
+/* A host that cannot start containers still runs other units, so it is not unfit. NULL: the check "podman"
+ * says why there is nothing to try. */
+static json_t *check_container(const struct host_facts *f)
+{
+    if (!f->has_podman || f->quadlet.text == NULL)
+        return NULL;
+    switch (f->trial.result) {
+    case TRIAL_WORKS: return OK("a container has started");
+    case TRIAL_DOES_NOT_START:
+        return WARNING("correct that, and check \"podman info\"; if this host is a container, use a virtual "
+                       "machine; to keep containers away from this host, uninstall Podman",
+                       "no container starts on this host: %.400s", f->trial.error);
+    case TRIAL_CANNOT_SIGNAL:
+        return WARNING("install runc, and set runtime = \"runc\" under [engine] in "
+                       "/etc/containers/containers.conf; AppArmor 4's profile of crun is the usual cause",
+                       "with no-new-privileges, the processes of a container cannot signal each other, so "
+                       "programs such as PostgreSQL fail");
+    default: return UNCHECKED(AS_ROOT, "no container was started");
+    }
+}
+
 static json_t *check_rsync(const struct host_facts *f)
 {
     return f->has_rsync ? OK("it is installed")
@@ -593,6 +614,7 @@ static const struct {
 } checks[] = {
     {"systemd", check_systemd, NULL},
     {"podman", check_podman, NULL},
+    {"container", check_container, never},
     {"rsync", check_rsync, NULL},
     {"cgroups", check_cgroups, NULL},
     {"machine-id", check_machine_id, NULL},
@@ -616,9 +638,12 @@ json_t *checks_run(const struct host_facts *facts)
     json_t *all = json_array();
 
     for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
-        json_t *result = json_pack("{s:s}", "name", checks[i].name);
+        json_t *found = checks[i].check(facts), *result;
 
-        json_object_update_new(result, checks[i].check(facts));
+        if (found == NULL)
+            continue;
+        result = json_pack("{s:s}", "name", checks[i].name);
+        json_object_update_new(result, found);
         json_object_set_new(result, "watched",
                             json_boolean(checks[i].is_watched == NULL || checks[i].is_watched(facts)));
         json_array_append_new(all, result);

@@ -19,6 +19,7 @@
 #include "base/times.h"
 #include "dns/client/lookup.h"
 #include "fleetctl/program.h"
+#include "protocol/container_trial.h"
 #include "protocol/port_check.h"
 
 #define TOOL_MS      20000u
@@ -216,6 +217,14 @@ static void gather_names(struct host_facts *facts)
 
 /* ---- the firewall ---- */
 
+static void gather_trial(struct host_facts *facts)
+{
+    const bool runs_containers = facts->has_podman && facts->quadlet.text != NULL;
+
+    if (runs_containers && facts->is_root && getenv(CONTAINER_TRIAL_OFF) == NULL)
+        facts->trial = container_trial_run();
+}
+
 /* The first use of Podman would create its storage. */
 static void gather_containers(struct host_facts *facts)
 {
@@ -271,6 +280,7 @@ void host_facts_gather(struct ctl *ctl, const char *member, struct host_facts *r
     gather_interface(ret);
     gather_disk(ctl_api_text(ret->config, "dataDir"), &ret->data);
     gather_disk(ctl_api_text(ret->config, "filesDirectory"), &ret->files);
+    gather_trial(ret);
     gather_containers(ret); /* Before the rules: a container has its rules before it is listed. */
     gather_firewall(ret);
     if (member != NULL)
@@ -299,6 +309,7 @@ void host_facts_done(struct host_facts *facts)
     free(facts->config_error);
     json_decref(facts->ports);
     free(facts->ports_error);
+    free(facts->trial.error);
     member_facts_done(&facts->member);
     free(facts->firewall.ufw);
     json_decref(facts->firewall.ruleset);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What "fleetctl check-host" knows of this host. Gathering the facts changes nothing, and judges nothing. */
+/* What "fleetctl check-host" knows of this host. Gathering the facts judges nothing, and leaves nothing
+ * behind. */
 #pragma once
 
 #include <net/if.h>
 #include <netinet/in.h>
 #include <stdint.h>
 
+#include "fleetctl/check_host/container.h"
 #include "fleetctl/check_host/firewall.h"
 #include "fleetctl/check_host/member.h"
 #include "fleetctl/ctl.h"
@@ -48,6 +50,7 @@ struct host_facts {
     char *ports_error; /* Why not. */
     int64_t ahead_ms;  /* With 'ports': how far this clock is ahead of that machine's, at least. */
 
+    struct container_trial trial;
     struct member_facts member;
     struct firewall firewall;
     json_t *containers; /* The output of "podman ps --format=json"; NULL: there is none. */

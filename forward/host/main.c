@@ -17,6 +17,7 @@
 #include "forward/host/udp_ports.h"
 #include "forward/host/verdicts.h"
 #include "forward/table_watch.h"
+#include "protocol/container_trial.h"
 #include "protocol/host_findings.h"
 #include "protocol/private_ports.h"
 
@@ -140,6 +141,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: fleet-host FLEETCTL FLEET-DOCKER\n");
         return EXIT_FAILURE;
     }
+    setenv(CONTAINER_TRIAL_OFF, "1", 1);
     guard = (struct task){.argv = {"systemctl", "is-active", "fleetd.service"}, .on_output = on_guarded};
     check = (struct task){.argv = {argv[1], "check-host", "-o", "json"}, .on_output = on_checked};
     docker = (struct task){.argv = {argv[2]}};

@@ -192,3 +192,29 @@ def test_ufw_and_containers(cluster: Cluster) -> None:
     ufw("route allow in on podman+")
     ufw("route allow out on podman+")
     expect(two, announced_ports="ok", forwarding="ok", podman="ok")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=200)
+def test_one_real_container_is_started(cluster: Cluster) -> None:
+    def left() -> str:
+        return host.run(["sh", "-c", "podman ps -aq; podman images -aq; podman volume ls -q; ls -d /run/fleet-check*; "
+                         "ip -br link; cat /proc/sys/net/ipv4/ip_forward"]).stdout
+
+    def said() -> str:
+        return host.run(["fleetctl", "check-host"], timeout=90).stdout
+
+    [host] = cluster.hosts
+    assert "container" not in check(host)
+    give_podman(cluster).stop()
+    before = left()
+    expect(host, container="ok")
+    expect(host, user="nobody", container="unchecked")
+    assert left() == before
+
+    host.write("/etc/deny-kill.json", json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [
+        {"names": ["kill"], "action": "SCMP_ACT_ERRNO"}]}))
+    host.write("/etc/containers/containers.conf.d/own.conf", '[containers]\nseccomp_profile = "/etc/deny-kill.json"\n')
+    assert "cannot signal each other" in said()
+    host.write("/etc/containers/containers.conf.d/own.conf", '[containers]\ndefault_sysctls = ["kernel.shmmax=none"]\n')
+    assert "no container starts on this host: Error: " in (text := said()) and "shmmax" in text, text
+    assert left() == before

@@ -26,13 +26,14 @@ from vm import ROUTER  # noqa: E402
 RELEASE = "trixie"
 PROGRAMS = ("qemu-system-x86_64", "qemu-img", "dnsmasq", "socat", "ssh")
 PACKAGES = """linux-image-amd64 initramfs-tools udev kmod e2fsprogs systemd-sysv systemd-resolved systemd-timesyncd dbus
-    libnss-resolve apparmor nftables iproute2 procps ufw openssh-server podman crun netavark aardvark-dns catatonit
+    libnss-resolve apparmor nftables iproute2 procps ufw openssh-server podman crun runc netavark aardvark-dns catatonit
     busybox-static wireguard-tools curl postgresql python3-psycopg2 haproxy socat openssl rsync mariadb-server-core
     libraft0 libuv1t64 libinih1 libprotobuf-c1 libmicrohttpd12t64 libcurl3t64-gnutls libjansson4 libgnutls30t64 libmnl0
     libnettle8t64 libyaml-0-2""".split()
+PROFILES = ("crun", "podman", "runc")  # Of AppArmor. They change the labels of containers.
 MODULES = ("virtio_blk", "virtio_net", "virtio_rng", "crc32c_generic", "ext4")
 ENABLED = ("systemd-networkd.service", "systemd-resolved.service", "systemd-timesyncd.service", "ufw.service",
-           "lab-shell.service")
+           "apparmor.service", "lab-shell.service")
 MASKED = """getty.target modprobe@.service kmod-static-nodes.service ldconfig.service proc-sys-fs-binfmt_misc.automount
     dev-hugepages.mount dev-mqueue.mount sys-fs-fuse-connections.mount sys-kernel-config.mount sys-kernel-debug.mount
     sys-kernel-tracing.mount systemd-binfmt.service systemd-firstboot.service systemd-hwdb-update.service
@@ -93,8 +94,8 @@ def configure(root: Path) -> None:
     for path in (root / "etc/hostname", root / "etc/resolv.conf", *root.glob("usr/lib/systemd/system-generators/*")):
         if not path.name.startswith(("podman", "systemd-fstab")):
             path.unlink(missing_ok=True)
-    for profile in root.glob("etc/apparmor.d/*"):  # A hundred, for desktop programs.
-        if profile.is_file():
+    for profile in root.glob("etc/apparmor.d/*"):  # A hundred, mostly for desktop programs.
+        if profile.is_file() and profile.name not in PROFILES:
             profile.unlink()
     (root / "etc/resolv.conf").symlink_to("/run/systemd/resolve/stub-resolv.conf")
     for unit in root.glob("usr/lib/systemd/system/systemd-*d.service"):

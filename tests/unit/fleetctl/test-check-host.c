@@ -46,6 +46,7 @@ static struct host_facts fit_host(void)
         .runs_systemd = true,
         .has_podman = true,
         .has_rsync = true,
+        .trial.result = TRIAL_WORKS,
         .is_clock_synchronized = true,
         .systemd.text = (char *)"257.8-1",
         .quadlet.text = (char *)"5.4.2",
@@ -97,6 +98,10 @@ static void test_each_fault_has_its_finding(void **state)
     ASSERT_WITH((void)0, "");
     ASSERT_WITH(f.systemd.text = (char *)"249.11-0ubuntu3", "systemd=unfit");
     ASSERT_WITH(f.runs_systemd = false, "systemd=unfit");
+    ASSERT_WITH(f.trial.result = TRIAL_UNTRIED, "container=unchecked");
+    ASSERT_WITH(f.trial.result = TRIAL_CANNOT_SIGNAL, "container=warning");
+    ASSERT_WITH((f.trial = (struct container_trial){TRIAL_DOES_NOT_START, "Error: crun"}),
+                "container=warning");
     ASSERT_WITH(f.quadlet.text = "4.9.3", "podman=warning");
     ASSERT_WITH(f.quadlet = (struct tool_output){.is_missing = true}, "podman=warning");
     ASSERT_WITH(f.controllers = (char *)"cpuset memory pids", "cgroups=warning");
