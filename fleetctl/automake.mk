@@ -30,6 +30,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/guards/services.c \
 	fleetctl/compose/guards/settings.c \
 	fleetctl/compose/guards/writers.c \
+	fleetctl/compose/image_volumes.c fleetctl/compose/image_volumes.h \
 	fleetctl/compose/keep.c fleetctl/compose/keep.h \
 	fleetctl/compose/notation.c fleetctl/compose/notation.h \
 	fleetctl/compose/notes.c fleetctl/compose/notes.h \
@@ -55,6 +56,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/final_check.c fleetctl/convert/final_check.h \
 	fleetctl/convert/fleet_keys.c fleetctl/convert/fleet_keys.h \
 	fleetctl/convert/image.c fleetctl/convert/image.h \
+	fleetctl/convert/implied.c fleetctl/convert/implied.h \
 	fleetctl/convert/keys.c fleetctl/convert/keys.h \
 	fleetctl/convert/links.c fleetctl/convert/links.h \
 	fleetctl/convert/load.c fleetctl/convert/load.h \

@@ -11,9 +11,10 @@ static bool responds(struct ctl *ctl)
     return ctl->api != NULL && ctl_api_call(ctl->api, "GET", "level", NULL, 0, NULL, NULL) == 0;
 }
 
-struct apply_source *sources_open(struct ctl *ctl, const struct strlist *args, bool needs_cluster)
+struct apply_source *sources_open(struct ctl *ctl, const struct strlist *args, enum source_use use)
 {
     if (!compose_is_named(args))
         return directory_source_new(ctl);
-    return compose_source_new(ctl, needs_cluster || responds(ctl) ? &compose_cluster_api : NULL);
+    return compose_source_new(ctl, use != SOURCE_CHECK || responds(ctl) ? &compose_cluster_api : NULL,
+                              use == SOURCE_APPLY);
 }

@@ -4,5 +4,11 @@
 
 #include "fleetctl/changes/apply_source.h"
 
-/* 'needs_cluster' is false for a command that also works if none responds. The caller owns the result. */
-struct apply_source *sources_open(struct ctl *ctl, const struct strlist *args, bool needs_cluster);
+enum source_use {
+    SOURCE_CHECK,   /* The command also works if no cluster responds. */
+    SOURCE_COMPARE, /* It reads from the cluster. */
+    SOURCE_APPLY,   /* It changes the cluster. */
+};
+
+/* The caller owns the result. */
+struct apply_source *sources_open(struct ctl *ctl, const struct strlist *args, enum source_use use);

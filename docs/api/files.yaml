@@ -280,6 +280,7 @@ paths:
               ticket: {type: string, description: "With release. Keep that of the first response for POST /releases."}
               trusted: {type: boolean, description: "The machine may keep the cluster's data, so the digest serves other units, too."}
               resolvedBy: {type: array, items: {type: string}, description: "The ids of the machines that have named the digest."}
+              volumes: {$ref: Strings, description: "The paths of the image's VOLUME instructions. Absent if the machine has not told them, or if there are more than 16. Since 3.3.0."}
               warning: {type: string}
         409: {$ref: Failure, description: "The pull has failed, machines name different digests, or no machine fits."}
 

@@ -7,7 +7,12 @@ paths:
       description: With stale, the response has only what was reported to the contacted machine.
       x-role: viewer
       x-releaser: true
-      parameters: [$ref: unitInPath, $ref: onlyMachine, $ref: lines, $ref: stale]
+      parameters:
+        - $ref: unitInPath
+        - $ref: onlyMachine
+        - $ref: lines
+        - $ref: stale
+        - {name: volume, in: query, schema: {type: string}, description: "Podman's name of a volume of the unit, for volumeIsEmpty. Since 3.3.0."}
       responses:
         200: {description: "The status.", schema: {$ref: UnitStatus}}
 
@@ -211,6 +216,7 @@ components:
               processesLeftOut: {$ref: Count}
               journal: {type: array, items: {$ref: JournalEntry}}
               journalError: {type: string}
+              volumeIsEmpty: {type: boolean, description: "With the parameter volume: the machine has it, and it has no file."}
               warnings: {$ref: Strings, description: "About the unit's credentials on this machine."}
               fleet:
                 type: object

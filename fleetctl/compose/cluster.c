@@ -5,6 +5,8 @@
 
 #include "base/alloc.h"
 #include "fleetctl/files/stored.h"
+#include "fleetctl/quadlet/pull.h"
+#include "units/prepare/rules.h"
 
 static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret, struct err *err)
 {
@@ -53,5 +55,12 @@ static int has_value(struct ctl *ctl, const char *credential, const char *value,
     return r < 0 ? err_set(err, r, "%s", why.text) : 1;
 }
 
+static int pull(struct ctl *ctl, const char *image, json_t **ret, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "image", image);
+
+    return pull_resolve(ctl, body, image, PREPARE_TIMEOUT_DEFAULT_MS, ret, err);
+}
+
 const struct compose_cluster compose_cluster_api = {
-    .get = get, .read_file = read_file, .has_value = has_value};
+    .get = get, .read_file = read_file, .has_value = has_value, .pull = pull};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* All that the survey of a Compose file asks the cluster. None of it changes anything. The tests of the
+/* All that the survey of a Compose file asks the cluster. None of it changes a unit. The tests of the
  * guards answer from a table instead. */
 #pragma once
 
@@ -18,6 +18,9 @@ struct compose_cluster {
     /* Returns 1 if a credential has this value, which is in base64, and otherwise 0. No request returns a
      * value. */
     int (*has_value)(struct ctl *ctl, const char *credential, const char *value, struct err *err);
+
+    /* Has a machine pull the image. *ret gets the last response of POST /pull. */
+    int (*pull)(struct ctl *ctl, const char *image, json_t **ret, struct err *err);
 };
 
 extern const struct compose_cluster compose_cluster_api;

@@ -23,6 +23,7 @@ static void secret_done(void *data)
 
 void edit_done(struct edit *edit)
 {
+    name_set_done(&edit->empty_volumes);
     name_map_done(&edit->before, unit_done);
     name_map_done(&edit->after, unit_done);
     name_map_done(&edit->left, NULL);

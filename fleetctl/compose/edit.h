@@ -86,6 +86,7 @@ struct edit {
     struct name_map volumes;       /* Name in the file -> struct edit_volume */
     struct name_map claims;        /* Any key -> struct edit_claim */
     struct name_map twins;         /* Project -> struct edit_twin */
+    struct name_set empty_volumes; /* Implied volumes of stored units that have no file, by Podman's names. */
 };
 
 void edit_done(struct edit *edit);

@@ -14,6 +14,7 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/compose/credentials.h"
 #include "fleetctl/compose/guards/guards.h"
+#include "fleetctl/compose/image_volumes.h"
 #include "fleetctl/compose/notation.h"
 #include "fleetctl/compose/notes.h"
 #include "fleetctl/compose/places.h"
@@ -334,13 +335,14 @@ static const struct apply_source_type compose_type = {
     .free = free_source,
 };
 
-struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cluster *cluster)
+struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cluster *cluster, bool may_pull)
 {
     struct compose *c = NEW0(struct compose);
 
     c->source = (struct apply_source){.type = &compose_type, .ctl = ctl, .notes = json_array()};
     c->ctl = ctl;
     c->cluster = cluster;
+    c->may_pull = may_pull;
     c->project = (struct project){.is_direct = true,
                                   .notation = &compose_notation,
                                   .preview = ctl->options.as,
@@ -348,6 +350,8 @@ struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cl
                                   .has_credential = has_credential,
                                   .knows_all_ports = knows_all_ports,
                                   .renews_all = ctl->options.regenerate,
+                                  .ask_image = compose_ask_image,
+                                  .is_empty = compose_is_empty,
                                   .recipes = builds_recipes(ctl),
                                   .skips_builds = ctl->options.no_build};
     c->edit = (struct edit){

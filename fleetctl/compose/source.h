@@ -9,4 +9,5 @@
 bool compose_is_named(const struct strlist *args);
 
 /* 'cluster' is static; NULL: none is asked. The caller frees the result with apply_source_free(). */
-struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cluster *cluster);
+struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cluster *cluster,
+                                        bool may_pull);

@@ -13,6 +13,7 @@ struct compose {
     struct project project;
     struct ctl *ctl;
     const struct compose_cluster *cluster; /* NULL: none is asked. */
+    bool may_pull;                         /* The command changes the cluster. */
     int result; /* Of the first request that has failed, with 'err'. No further one is sent. */
     struct err err;
 

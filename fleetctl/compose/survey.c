@@ -5,6 +5,7 @@
 
 #include "fleetctl/compose/application.h"
 #include "fleetctl/compose/credentials.h"
+#include "fleetctl/compose/image_volumes.h"
 #include "fleetctl/compose/keep.h"
 
 /* ---- the data of destroyed units ---- */
@@ -101,5 +102,6 @@ void compose_survey(struct compose *c)
     }
     c->edit.needs_proxies = p->needs_proxies;
     c->edit.proxies = takes_web_port ? find_proxies(c) : PROXIES_NOWHERE;
+    compose_find_empty_volumes(c);
     compose_credentials_compare(c);
 }

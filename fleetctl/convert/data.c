@@ -10,10 +10,10 @@
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/variables.h"
-#include "fleetctl/quadlet/compose_record.h"
 #include "units/files/manifest.h"
 #include "units/quadlet/quadlet.h"
 #include "units/text.h"
+#include "units/xfleet.h"
 
 #define VOLUMES_MAX 1024u
 #define VISITS_MAX  500u /* Entries of a directory with data that are searched for settings. */
@@ -199,8 +199,7 @@ void data_add_anonymous(struct draft *d, const struct mount *m)
                 docker_mounted_volume(d, target));
 }
 
-/* Whether the service has a mount at the path. With 'is_loose', one above or below it counts, too. */
-static bool is_mounted(const struct draft *d, const char *path, bool is_loose)
+bool data_is_mounted(const struct draft *d, const char *path, bool is_loose)
 {
     NAME_SET_FOREACH (target, &d->targets)
         if (streq(target->name, path) ||
@@ -209,7 +208,7 @@ static bool is_mounted(const struct draft *d, const char *path, bool is_loose)
     return false;
 }
 
-static bool has_stored_volume(const struct draft *d, const char *source)
+bool data_has_stored_volume(const struct draft *d, const char *source)
 {
     struct project *p = d->project;
     const char *prefix = project_text(p, "%s-%.100s.volume:", p->name, project_label(p, source));
@@ -224,74 +223,8 @@ static bool has_stored_volume(const struct draft *d, const char *source)
 /* Only an import can have filled a volume that no service writes, and Sticky= then names it. */
 bool data_is_imported(const struct draft *d, const struct mount *m)
 {
-    return has_stored_volume(d, m->source) &&
+    return data_has_stored_volume(d, m->source) &&
            text_has_word(unit_file_last(d->stored, XFLEET_SECTION, "Sticky"), m->target);
-}
-
-static void add_implied(struct draft *d, const char *target)
-{
-    name_set_add(&d->implied, target);
-    data_add_anonymous(
-        d,
-        &(struct mount){.at = d->node->at, .target = project_text(d->project, "%s", target), .options = ""});
-}
-
-/* As in Compose, a new container takes over the anonymous volumes of its image. */
-static void keep_implied(struct draft *d)
-{
-    _cleanup_(quadlet_freep) struct quadlet *stored = d->stored != NULL ? quadlet_new(d->stored, NULL) : NULL;
-
-    for (size_t i = 0; stored != NULL && i < stored->mount_count; i++) {
-        const char *target = project_strip(d->project, "", stored->mounts[i].target, "/");
-
-        if (!is_mounted(d, target, false) &&
-            has_stored_volume(d, project_text(d->project, "%s %s", d->node->key, target)) &&
-            (!record_has(d->stored, RECORD_CHECKSUM, NULL) || record_has(d->stored, RECORD_IMPLIED, target)))
-            add_implied(d, target);
-    }
-}
-
-/* A direct conversion does not take any volume for the database's: it may be one for dumps. */
-static bool has_other_data_directory(const struct draft *d)
-{
-    const struct variable *variable = name_map_get(&d->environment, "PGDATA");
-    const char *text = d->mentions.text ?: "";
-
-    return d->has_data &&
-           (!d->project->is_direct || (variable != NULL && is_mounted(d, variable->value, true)) ||
-            is_mounted(d, "/bitnami", true) || strstr(text, "datadir") != NULL ||
-            strstr(text, "--dbpath") != NULL);
-}
-
-void data_add_implied(struct draft *d)
-{
-    static const struct {
-        const char *images, *path;
-        bool may_be_cache; /* It gets a volume only for a mirror. */
-    } databases[] = {{"postgres postgis pgvector timescaledb", "/var/lib/postgresql/data", false},
-                     {"mysql mariadb percona", "/var/lib/mysql", false},
-                     {"mongo", "/data/db", false},
-                     {"redis valkey", "/data", true},
-                     {"rabbitmq", "/var/lib/rabbitmq", true}};
-    struct mount m = {.at = d->node->at, .options = ""};
-    const json_t *mount;
-    size_t i;
-
-    if (d->is_job || d->has_replicas || d->is_global)
-        return;
-    keep_implied(d);
-    json_array_foreach (json_object_get(d->container, "Mounts"), i, mount) {
-        m.target = docker_text(mount, "Destination");
-        if (docker_mounted_volume(d, m.target) != NULL && !is_mounted(d, m.target, false))
-            data_add_anonymous(d, &m);
-    }
-    for (i = 0; i < ARRAY_SIZE(databases) && d->container == NULL && !has_other_data_directory(d); i++) {
-        m.target = databases[i].path;
-        if (matches_any(draft_image_name(d), databases[i].images) && !is_mounted(d, m.target, true) &&
-            node_child(d->node, "entrypoint") == NULL &&
-            (!databases[i].may_be_cache || draft_fleet_key(d, "MirrorIntervalSec") != NULL))
-            add_implied(d, m.target);
-    }
 }
 
 /* Docker keeps them until the container is recreated, so an application may have lived on them for years. */
@@ -307,7 +240,7 @@ void data_note_written_files(struct draft *d)
     for (size_t i = 0; i < paths.count; i++) {
         const char *path = paths.items[i];
 
-        if (!matches_any(path, PASSING_FILES) && !is_mounted(d, path, true) &&
+        if (!matches_any(path, PASSING_FILES) && !data_is_mounted(d, path, true) &&
             (i + 1 == paths.count || !is_below(paths.items[i + 1], path)) && count++ == 0)
             first = path;
     }
@@ -421,7 +354,7 @@ static void check_left_files(struct draft *d, const struct mount *m, bool exists
     bool is_stored = false, is_written = false;
 
     NAME_MAP_FOREACH (struct draft, user, &p->services)
-        is_stored |= has_stored_volume(user, m->source);
+        is_stored |= data_has_stored_volume(user, m->source);
     NAME_SET_FOREACH (written, &p->written)
         is_written |= streq(written->name, m->source) || is_below(written->name, m->source) ||
                       is_below(m->source, written->name);

@@ -35,8 +35,11 @@ bool data_is_imported(const struct draft *d, const struct mount *m);
 /* Mounts a volume that another mount has added. */
 void data_share_volume(struct draft *d, const struct mount *m);
 
-/* Adds the volumes that only the image declares. Comes after the service's mounts. */
-void data_add_implied(struct draft *d);
+/* Whether the service has a mount at the path. With 'is_loose', one above or below it counts, too. */
+bool data_is_mounted(const struct draft *d, const char *path, bool is_loose);
+
+/* Whether the service's stored unit has the volume that a mount with this source gets. */
+bool data_has_stored_volume(const struct draft *d, const char *source);
 
 /* Names the files that the service writes outside of its mounts. Comes after all of these. */
 void data_note_written_files(struct draft *d);

@@ -325,6 +325,19 @@ bool docker_check_fails(struct draft *d)
 }
 
 /* This runs nothing in the container, and also works for a stopped one. */
+bool docker_list_image_volumes(struct draft *d, struct strlist *ret)
+{
+    struct project *p = d->project;
+    json_auto_t *images =
+        json_loads(ask(p, "image inspect --", node_get_text(p, d->node, "image")) ?: "", 0, NULL);
+    const json_t *value;
+    const char *path;
+
+    json_object_foreach ((json_t *)docker_config(json_array_get(images, 0), "Volumes"), path, value)
+        strlist_add(ret, path);
+    return json_array_size(images) > 0;
+}
+
 bool docker_has_shell(const struct draft *d)
 {
     return d->container != NULL &&

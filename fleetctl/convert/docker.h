@@ -28,6 +28,9 @@ bool docker_copy_health_check(struct draft *d);
 /* Whether the container's health check fails. Warns of that, and of a check that has not run yet. */
 bool docker_check_fails(struct draft *d);
 
+/* Appends the paths of the VOLUME instructions of the service's image. False: Docker lacks the image. */
+bool docker_list_image_volumes(struct draft *d, struct strlist *ret);
+
 bool docker_has_shell(const struct draft *d);
 
 /* Name -> the container's endpoint, for each of its networks. */

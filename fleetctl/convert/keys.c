@@ -11,6 +11,7 @@
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/image.h"
+#include "fleetctl/convert/implied.h"
 #include "fleetctl/convert/links.h"
 #include "fleetctl/convert/mounts.h"
 #include "fleetctl/convert/passwords.h"
@@ -164,8 +165,9 @@ static void note_logging(struct draft *d)
     node_clear(logging);
 }
 
-/* Returns whether systemd restarts the container after a failure. */
-static bool add_restart(struct draft *d, bool has_check)
+enum restart_policy { RESTART_NEVER, RESTART_ON_FAILURE, RESTART_ALWAYS };
+
+static enum restart_policy add_restart(struct draft *d, bool has_check)
 {
     static const char *const policies[] = {"no",         "none",   "false",          "",
                                            "on-failure", "always", "unless-stopped", "any"};
@@ -191,12 +193,26 @@ static bool add_restart(struct draft *d, bool has_check)
                    "restart: the number of attempts has no equivalent: use StartLimitBurst= and "
                    "`StartLimitIntervalSec=`");
     if (policy < on_failure)
-        return false;
+        return RESTART_NEVER;
     draft_add(d, at, IN_SERVICE, "Restart", policy == on_failure || d->is_job ? "on-failure" : "always");
     /* Docker never gives up. With this delay, systemd's start limit is not reached either. */
     if (node_get(p, d->node, "deploy.restart_policy.delay") == NULL)
         draft_add(d, at, IN_SERVICE, "RestartSec", "3");
-    return true;
+    return policy == on_failure ? RESTART_ON_FAILURE : RESTART_ALWAYS;
+}
+
+/* Whether the service has finished if it exits with 0. One that has clients outside of its file, or a check
+ * to pass, has then failed them. */
+static bool may_finish(const struct draft *d, enum restart_policy policy, bool has_check)
+{
+    if (d->is_job || policy == RESTART_ALWAYS)
+        return false;
+    if (has_check || draft_fleet_key(d, "HealthCheck") != NULL ||
+        draft_fleet_key(d, "ExecHealthCheck") != NULL)
+        return false;
+    if (name_map_count(&d->routes) > 0 || draft_fleet_key(d, "Publish") != NULL)
+        return false;
+    return node_step(node_child(d->node, "ports"), NULL) == NULL;
 }
 
 static void add_supervision(struct draft *d, bool has_check)
@@ -207,8 +223,11 @@ static void add_supervision(struct draft *d, bool has_check)
     const uint64_t start_s = seconds_of(p, period, START_PERIOD_S) +
                              seconds_of(p, node_get(p, d->node, "healthcheck.interval"), INTERVAL_S) +
                              START_MARGIN_S;
+    const enum restart_policy policy = add_restart(d, has_check);
 
-    if (add_restart(d, has_check) && has_check) {
+    if (may_finish(d, policy, has_check))
+        draft_add(d, at, IN_SERVICE, "RemainAfterExit", "yes");
+    if (policy != RESTART_NEVER && has_check) {
         if (period == NULL)
             draft_add_text(d, at, "HealthStartPeriod", project_text(p, "%us", START_PERIOD_S));
         draft_add_text(d, at, "HealthOnFailure", "kill");
@@ -394,16 +413,17 @@ static void convert_keys(struct draft *d, const struct key *keys, size_t count)
 
 void keys_convert_service(struct draft *d)
 {
+    const char *image = image_add(d);
     bool has_check;
 
-    process_add_command(d, image_add(d));
+    process_add_command(d, image);
     process_add_environment(d);
     note_logging(d);
     convert_keys(d, service_keys, ARRAY_SIZE(service_keys));
     has_check = process_add_health_command(d);
     convert_keys(d, health_keys, ARRAY_SIZE(health_keys));
     add_supervision(d, has_check && !d->is_job);
-    data_add_implied(d);
+    implied_add(d, image);
     data_note_written_files(d);
     data_note_memory(d);
     defaults_add(d);

@@ -30,6 +30,8 @@
 /* For the end of a remedy. "apply" converts each time. */
 #define AND_CONVERT_AGAIN FOR_UNIT_FILES(", and convert again")
 
+struct draft;
+
 struct position {
     const char *file;
     unsigned line; /* 0: the whole file. */
@@ -65,6 +67,12 @@ struct sharers {
     size_t count;
 };
 
+enum image_answer {
+    IMAGE_NOT_ASKED, /* The command changes nothing, so it pulls nothing. */
+    IMAGE_UNKNOWN,
+    IMAGE_KNOWN,
+};
+
 struct project {
     /* The caller sets these. 'read' takes a path from project_path(), and returns 0 or a negative errno. */
     int (*read)(const char *path, size_t size_max, struct project_file *ret);
@@ -89,6 +97,11 @@ struct project {
     const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
     bool (*has_credential)(struct project *p, const char *name);
     bool (*knows_all_ports)(struct project *p); /* Whether the cluster has AllPorts=. May be NULL: it has. */
+    /* Appends the paths of the image's VOLUME instructions. With IMAGE_UNKNOWN, *ret_why is a remedy. */
+    enum image_answer (*ask_image)(struct project *p, const char *image, struct strlist *ret,
+                                   const char **ret_why);
+    /* Whether the stored unit's volume at this path certainly has no file. */
+    bool (*is_empty)(struct project *p, const struct draft *service, const char *target);
 
     /* The results. */
     const char *error;

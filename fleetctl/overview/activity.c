@@ -74,6 +74,18 @@ static bool is_stopped_by_lease(const struct overview *o, const json_t *state)
            ctl_api_contains(json_object_get(problem, "affectedUnits"), json_object_get(state, "name"));
 }
 
+/* With RemainAfterExit=, a container that has exited with 0 stays active. */
+static bool is_finished_container(const struct overview *o, const json_t *state)
+{
+    const json_t *unit = json_object_get(o->by_name, ctl_api_text(state, "name"));
+    _cleanup_(requirements_freep) struct requirements *r = NULL;
+
+    if (unit == NULL || !streq(ctl_api_text(state, "systemdSubState"), "exited"))
+        return false;
+    r = cluster_units_requirements(unit, NULL);
+    return r->quadlet != NULL && !r->job.ends;
+}
+
 /* systemd also calls a unit "failed" if its process has exited with an error at a stop. So for a unit that is
  * not launched, the leader's problems decide. */
 static enum activity judged_activity(const struct overview *o, const json_t *failures, const json_t *state)
@@ -83,6 +95,8 @@ static enum activity judged_activity(const struct overview *o, const json_t *fai
 
     if (is_stopped_by_lease(o, state))
         return ACTIVITY_WAITING;
+    if (activity == ACTIVITY_RUNNING && is_finished_container(o, state))
+        return ACTIVITY_FINISHED;
     if (activity == ACTIVITY_FINISHED &&
         overview_planned_absence(json_object_get(o->by_id, ctl_api_text(state, "machineID"))) != NULL)
         return ACTIVITY_WAITING; /* The shutdown has stopped it. */

@@ -96,7 +96,7 @@ static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_r
 {
     struct err err = {0};
     json_int_t level = 0;
-    const int code = apply_request_load(request, sources_open(ctl, args, true), args);
+    const int code = apply_request_load(request, sources_open(ctl, args, SOURCE_COMPARE), args);
     int r;
 
     if (code != CTL_EXIT_DONE)

@@ -17,6 +17,8 @@ int pull_resolve(struct ctl *ctl, json_t *body, const char *image, uint64_t limi
                  struct err *err)
 {
     const char *unit = ctl_api_text(body, "unit");
+    _cleanup_(freep) char *subject =
+        xasprintf("image %s%s%s", image, unit[0] != '\0' ? " of unit " : "", unit);
     const uint64_t begin_ms = now_ms();
     _cleanup_(json_decrefp) json_t *ticket = NULL;
 
@@ -27,11 +29,11 @@ int pull_resolve(struct ctl *ctl, json_t *body, const char *image, uint64_t limi
         if (r == -ENOENT && !ctl_api_flag(body, "release"))
             return err_set(err, -EPROTO, "--pull requires fleet 2.10.0 or newer on all machines");
         if (r < 0)
-            return err_prefix(err, r == -EEXIST ? -EINVAL : r, "image %s of unit %s", image, unit);
+            return err_prefix(err, r == -EEXIST ? -EINVAL : r, "%s", subject);
         if (is_first)
             ticket = json_incref(json_object_get(reply, "ticket"));
         if (ctl_api_text(reply, "warning")[0] != '\0')
-            print_warning("image %s of unit %s: %s", image, unit, ctl_api_text(reply, "warning"));
+            print_warning("%s: %s", subject, ctl_api_text(reply, "warning"));
         if (quadlet_digest_is_valid(ctl_api_text(reply, "digest")) ||
             ctl_api_text(reply, "warning")[0] != '\0') {
             json_object_set(reply, "ticket", ticket);
@@ -39,13 +41,12 @@ int pull_resolve(struct ctl *ctl, json_t *body, const char *image, uint64_t limi
             return 0;
         }
         if (!ctl_api_flag(reply, "pending"))
-            return err_set(err, -EPROTO, "image %s of unit %s: the response has no digest", image, unit);
+            return err_set(err, -EPROTO, "%s: the response has no digest", subject);
         if (is_first)
             print_error("Pulling %s ...", image);
         json_object_set(body, "machineID", json_object_get(reply, "machineID"));
     }
-    return err_set(err, -EINVAL, "image %s of unit %s: the pull takes longer than PrepareTimeoutSec=", image,
-                   unit);
+    return err_set(err, -EINVAL, "%s: the pull takes longer than PrepareTimeoutSec=", subject);
 }
 
 bool pull_serves_all_units(const json_t *reply)

@@ -38,7 +38,8 @@ static int fail(const struct err *err, int r)
 
 static int stage_read(struct apply *apply)
 {
-    struct apply_source *source = sources_open(apply->ctl, apply->args, true);
+    const enum source_use use = apply->ctl->options.dry_run ? SOURCE_COMPARE : SOURCE_APPLY;
+    struct apply_source *source = sources_open(apply->ctl, apply->args, use);
 
     source->wants_new_notes = !apply->ctl->options.dry_run;
     return apply_request_read(&apply->request, source, apply->args);

@@ -107,7 +107,7 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
 
     if (ctl->options.revisions.count > 0)
         return diff_revisions(ctl, args);
-    if (apply_request_load(&request, sources_open(ctl, args, true), args) != CTL_EXIT_DONE)
+    if (apply_request_load(&request, sources_open(ctl, args, SOURCE_COMPARE), args) != CTL_EXIT_DONE)
         return DIFF_FAILED;
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)

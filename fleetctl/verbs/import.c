@@ -367,7 +367,7 @@ int verb_import(struct ctl *ctl, const struct strlist *args)
             return ctl_usage("fleetctl import: expected VOLUME=SOURCE, as in shop-data.volume=./data");
         import.sources[import.count++] = (struct source){.volume = volume, .path = path ?: volume};
     }
-    r = apply_request_load(&import.request, sources_open(ctl, &directory, true), &directory);
+    r = apply_request_load(&import.request, sources_open(ctl, &directory, SOURCE_APPLY), &directory);
     if (r != CTL_EXIT_DONE)
         return r;
     return (ctl->options.prepare ? prepare : copy)(&import, args->items[0]);

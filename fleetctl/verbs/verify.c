@@ -36,7 +36,7 @@ static int read_and_probe(struct apply_request *request, struct ctl *ctl, const 
         ctl->options.request_timeout_ms = PROBE_MS;
     ctl_api_new(&ctl->options, &ctl->api, NULL);
     ctl->read_meter.limit = UINT64_MAX; /* The exit status does not depend on the cluster. */
-    code = apply_request_read(request, sources_open(ctl, args, false), args);
+    code = apply_request_read(request, sources_open(ctl, args, SOURCE_CHECK), args);
     if (code == CTL_EXIT_DONE)
         code = apply_request_build(request, BUILDS_CHECK);
     *ret_level = code == CTL_EXIT_DONE ? probe_cluster(ctl) : APPLY_LEVEL_UNKNOWN;

@@ -45,9 +45,11 @@ struct agent_callbacks {
     void (*on_bus)(bool connected, const char *why, void *data);
     /* The state of a request of agent_prepare() has changed. Called from the loop. May be NULL. */
     void (*on_preparation)(Fleet__PreparationReport *report, void *data);
-    /* Answers agent_resolve_tag(). If 'digest' and 'error' are NULL, the pull goes on. May be NULL if that
-     * function is never called. */
-    void (*on_tag)(uint64_t id, const char *digest, const char *error, void *data);
+    /* Answers agent_resolve_tag(). If 'digest' and 'error' are NULL, the pull goes on. With a digest,
+     * 'volumes' has the paths of the image's VOLUME instructions. May be NULL if that function is never
+     * called. */
+    void (*on_tag)(uint64_t id, const char *digest, const struct strlist *volumes, const char *error,
+                   void *data);
 };
 
 struct agent_config {

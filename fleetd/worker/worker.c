@@ -18,6 +18,7 @@
 #include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/agent/trees/trees.h"
 #include "fleetd/filestore/file_store.h"
+#include "fleetd/http/json.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/worker/data_uses.h"
 #include "fleetd/worker/discovery/names_note.h"
@@ -262,10 +263,13 @@ static void on_host_reply(const Fleet__HostReply *reply, void *data)
         uplink_send(worker->uplink, SESSION_UP(HOST_REPLY, .host_reply = (Fleet__HostReply *)reply));
 }
 
-static void on_tag(uint64_t id, const char *digest, const char *error, void *data)
+static void on_tag(uint64_t id, const char *digest, const struct strlist *volumes, const char *error,
+                   void *data)
 {
-    _cleanup_(freep) char *json =
-        digest != NULL ? xasprintf("{\"digest\":\"%s\"}", digest) : xstrdup("{\"pending\":true}");
+    _cleanup_(http_json_decrefp) json_t *answer =
+        digest != NULL ? json_pack("{s:s, s:o}", "digest", digest, "volumes", http_json_texts(volumes))
+                       : json_pack("{s:b}", "pending", true);
+    _cleanup_(freep) char *json = json_dumps(answer, JSON_COMPACT);
     Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
 
     reply.id = id;

@@ -114,9 +114,10 @@ def test_compose_names_what_it_opens_and_leaves_out(b: Bench) -> None:
         assert part in err, err
 
 
-def test_compose_database_has_a_volume_beside_that_of_its_dumps(b: Bench) -> None:
-    has(run(b, "diff", "services: {db: {image: 'mariadb:11', volumes: ['./dumps:/dumps']}}")[1],
-        "Volume=shop-db-var-lib-mysql.volume:/var/lib/mysql", "Restart=on-failure")
+def test_compose_dry_run_plans_a_database_with_a_volume_and_pulls_nothing(b: Bench) -> None:
+    has(run(b, "diff", "services: {db: {image: 'mariadb:11'}}")[1],
+        "Volume=shop-db-volume-of-its-image.volume:/VOLUME-of-its-image")
+    has(run(b, "diff", "services: {db: {image: 'mariadb:11', volumes: ['./dumps:/dumps']}}")[1], "Restart=on-failure")
 
 
 def test_compose_preview_has_its_own_names(b: Bench) -> None:

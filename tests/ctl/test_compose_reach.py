@@ -42,7 +42,7 @@ def test_compose_services_reach_those_on_their_networks(b: Bench) -> None:
     aliased = {"networks": {"front": {"aliases": ["www"]}, "back": {"aliases": ["api"]}}}
     rows: list[tuple[Services, dict[str, str]]] = [
         ({"a": {}}, {"a": "all"}),
-        ({"a": {"environment": {"URL": "http://db:81"}}, "db": {"image": "postgres"}, "worker": {}},
+        ({"a": {"environment": {"URL": "http://db:81"}}, "db": {"image": "postgres", "volumes": ["/rows"]}, "worker": {}},
          {"a": "all Needs=-db:db Needs=-worker:worker", "db": "all Needs=-a:a Needs=-worker:worker"}),
         ({"a": {"depends_on": ["b"]}, "b": {"expose": [80, "53/udp"]}},
          {"a": "all Needs=b:b", "b": "Announce=80 Announce=b:p53-udp:53/udp all Needs=-a:a"}),

@@ -63,6 +63,26 @@ def test_convert_restarts_servers_by_default(b: Bench) -> None:
         assert ("Restart=on-failure" in files["shop-web.container"]) == restarts, keys
 
 
+def test_convert_lets_a_service_finish_unless_it_must_serve(b: Bench) -> None:
+    for keys, finishes in (("user: a", True), ("restart: on-failure", True), ("expose: [80]", True), ("ports: []", True),
+                           ("restart: always", False), ("restart: unless-stopped", False), ("ports: ['81:80']", False),
+                           ("healthcheck: {test: 'true'}", False), ("x-fleet: {RunOnce: yes}", False),
+                           ("expose: [80], x-fleet: {Publish: 'https://a.test'}", False),
+                           ("x-fleet: {HealthCheck: 'tcp://localhost:80'}", False)):
+        files, _ = convert(b, f"services: {{init: {{image: init, {keys}}}}}", verifies=False)
+        assert ("RemainAfterExit=yes" in files["shop-init.container"]) == finishes, keys
+
+
+def test_convert_asks_docker_where_a_database_keeps_its_data(b: Bench) -> None:
+    text = "services: {db: {image: 'postgres:18'}}"
+    docker = """#!/bin/sh\ntest "$*" = "image inspect -- postgres:18" && echo '[{"Config": {"Volumes": %s}}]'"""
+    has(convert(b, text, {"docker": docker % '{"/var/lib/postgresql": {}}'})[0]["shop-db.container"],
+        "Volume=shop-db-var-lib-postgresql.volume:/var/lib/postgresql")
+    assert "declares no VOLUME" in convert(b, text, {"docker": docker % "null"})[1]
+    assert "add it to volumes, or run docker pull" in convert(b, text, code=1)[1]
+    convert(b, "services: {db: {image: 'postgres:18', tmpfs: [/var/lib/postgresql]}}")
+
+
 def test_convert_restricts_a_service_or_says_why_not(b: Bench) -> None:
     for keys, reason in (("depends_on: [redis]", None), ("networks: [back], environment: {DB_HOST: pgsql}", None),
                          ("network_mode: none", ""), ("network_mode: host", "the host's network"),
@@ -109,7 +129,7 @@ def test_convert_connects_services(b: Bench) -> None:
     files, _ = convert(b, WEB + """    environment: [API=http://api:81/x, SIDE_HOST=side]
     depends_on: {db: {condition: service_healthy}, migrate: {condition: service_completed_successfully}}
   api: {image: api, command: --back web:82, deploy: {replicas: 2, resources: {limits: {memory: 1.5gb, cpus: "0.5"}}}}
-  db: {image: postgres, container_name: my_db, healthcheck: {test: 'psql -c "$$A"'}}
+  db: {image: postgres, volumes: [/rows], container_name: my_db, healthcheck: {test: 'psql -c "$$A"'}}
   side: {image: side, user: "1:2", environment: [A=1, B=1]}
   migrate: {extends: side, environment: {B: 2}}
   debug: {image: debug, profiles: [debug]}
@@ -437,7 +457,7 @@ def test_convert_warns_of_nothing_that_needs_nothing(b: Bench) -> None:
     pull_policy: always
     environment: [TRUSTED=172.17.0.1/16, "OWN=http://localhost:80", "FILE=sqlite:///a", "SITE=https://example.com"]
   worker: {image: web, command: work, depends_on: [db], networks: [back]}
-  db: {image: postgres, networks: [back]}
+  db: {image: postgres, volumes: [/rows], networks: [back]}
 networks: {proxy: {external: true}, back: {driver: bridge}}
 """, {"web.conf": "# resolver 127.0.0.11;\nupstream pool {}\nproxy_pass http://pool;\nallow 127.0.0.110;"})
     assert "WARNING" not in output, output
@@ -699,7 +719,7 @@ def test_convert_brings_the_data(b: Bench) -> None:
     files, output = convert(b, WEB + """    user: "1000:1001"
     volumes: ["rows:/rows", "new:/new", "./up loads:/up", "./empty:/www", "/srv/fleet-test-absent:/a", "./big:/big:ro"]
   static: {image: nginx, volumes: ["./up loads:/usr/share/nginx/html:ro"]}
-  db: {image: postgres}
+  db: {image: postgres, volumes: [/var/lib/postgresql/data]}
 volumes: {rows: , new: }
 """, {"docker": DOCKER, "up loads/a": "a", "empty/.keep": "", "big/a.sqlite": ""})
     stop, bring = commands_of(output)[-2:]

@@ -33,7 +33,8 @@ static void check_mounts(struct guard *g, const struct compose_unit *old)
         return;
     }
     for (size_t i = 0; i < quadlet->mount_count; i++)
-        if (quadlet_mount_has_state(&quadlet->mounts[i]))
+        if (quadlet_mount_has_state(&quadlet->mounts[i]) &&
+            !name_set_has(&g->edit->empty_volumes, quadlet->mounts[i].volume ?: ""))
             check_mount(g, old, &quadlet->mounts[i]);
 }
 

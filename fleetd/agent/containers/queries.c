@@ -71,7 +71,7 @@ void agent_resolve_tag(struct agent *agent, const Fleet__HostRequest *request)
     struct tag_query *query;
 
     if (agent->podman.version[0] == '\0') {
-        agent->callbacks->on_tag(request->id, NULL, "it has no Podman with Quadlet", agent->data);
+        agent->callbacks->on_tag(request->id, NULL, NULL, "it has no Podman with Quadlet", agent->data);
         return;
     }
     query = join(agent, request);
@@ -110,6 +110,7 @@ static uint64_t advance(struct agent *agent, struct tag_query *query)
         } else {
             agent->callbacks->on_tag(request.id,
                                      result == PREPARE_DONE ? image_pull_digest(query->pull) : NULL,
+                                     result == PREPARE_DONE ? &image_pull_image(query->pull)->volumes : NULL,
                                      result == PREPARE_FAILED ? text : NULL, agent->data);
         }
         query->expires_ms = result == PREPARE_WAITING ? now_ms + KEEP_MS : now_ms;

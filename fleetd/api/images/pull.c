@@ -27,16 +27,19 @@
 #include "units/quadlet/pull_arguments.h"
 #include "units/quadlet/release.h"
 
-#define WAIT_MS   1500u /* For the pull. */
-#define REPLY_MS  5000u
-#define KEEP_MS   10000u /* For the client's next request. */
-#define ASKED_MAX 8u     /* More than an inquiry asks. */
+#define WAIT_MS           1500u /* For the pull. */
+#define REPLY_MS          5000u
+#define KEEP_MS           10000u /* For the client's next request. */
+#define IMAGE_VOLUMES_MAX 16u
+#define VOLUME_PATH_MAX   256u /* Bytes. */
+#define ASKED_MAX         8u   /* More than an inquiry asks. */
 
 /* An inquiry, during a request or between two. */
 struct api_pull {
     json_t *key; /* The request without its machineID. */
     struct inquiry inquiry;
     bool has_replied[ASKED_MAX]; /* For each answer of the inquiry. */
+    json_t *volumes[ASKED_MAX];  /* The same: the paths of the image's volumes; NULL: it has not told them. */
     char *failure;               /* Of the first machine that has failed; NULL: none has. */
     uint64_t expires_ms;
     struct api_pull *prev, *next;
@@ -66,6 +69,8 @@ static void state_free(struct api_pull *state)
     if (state == NULL)
         return;
     json_decref(state->key);
+    for (size_t i = 0; i < ASKED_MAX; i++)
+        json_decref(state->volumes[i]);
     inquiry_done(&state->inquiry);
     free(state->failure);
     free(state);
@@ -238,6 +243,18 @@ static void note_release(const struct pull *pull, const struct inquiry_answer *f
     release_note_pull(pull->request, pull->unit, &result);
 }
 
+/* A machine that confirms the digest must confirm the paths, too. NULL: they are unknown. */
+static json_t *agreed_volumes(const struct pull *pull, const struct inquiry_answer *first,
+                              const struct inquiry_answer *second)
+{
+    json_t *const *volumes = pull->state->volumes;
+    const struct inquiry_answer *answers = pull->state->inquiry.answers;
+
+    if (second != NULL && !json_equal(volumes[first - answers], volumes[second - answers]))
+        return NULL;
+    return volumes[first - answers];
+}
+
 /* 'second' confirms the digest, or is NULL. */
 static void respond_digest(struct pull *pull, const struct inquiry_answer *first,
                            const struct inquiry_answer *second)
@@ -255,6 +272,8 @@ static void respond_digest(struct pull *pull, const struct inquiry_answer *first
     if (!is_trusted && second == NULL && pull->state->inquiry.count > 1)
         warning = xasprintf("only %s has named a digest; %s", name_of(pull, first),
                             pull->state->failure ?: "no other machine has ended its pull in time");
+    if (agreed_volumes(pull, first, second) != NULL)
+        json_object_set(json, "volumes", agreed_volumes(pull, first, second));
     http_json_set_text(json, "warning", warning);
     http_json_set_text(json, "ticket", pull->ticket);
     if (pull->is_release)
@@ -327,6 +346,24 @@ static void take_reply(struct pull *pull, struct inquiry_answer *answer, const F
                                          reply == NULL ? why : "the machine's response has no digest");
 }
 
+/* NULL: the reply has no list that meets the limits. The caller owns the list. */
+static json_t *read_volumes(const Fleet__HostReply *reply)
+{
+    _cleanup_(http_json_decrefp) json_t *json =
+        reply != NULL ? json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL) : NULL;
+    json_t *volumes = json_object_get(json, "volumes");
+
+    if (!json_is_array(volumes) || json_array_size(volumes) > IMAGE_VOLUMES_MAX)
+        return NULL;
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const size_t size = json_string_length(json_array_get(volumes, i));
+
+        if (size == 0 || size > VOLUME_PATH_MAX)
+            return NULL;
+    }
+    return json_incref(volumes);
+}
+
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
 {
     struct pull_query *query = data;
@@ -334,6 +371,8 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
 
     query->ask = NULL;
     pull->state->has_replied[query - pull->queries] = true;
+    if (pull->state->volumes[query - pull->queries] == NULL)
+        pull->state->volumes[query - pull->queries] = read_volumes(reply);
     take_reply(pull, &pull->state->inquiry.answers[query - pull->queries], reply, why);
     advance(pull);
 }

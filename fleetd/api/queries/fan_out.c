@@ -49,6 +49,7 @@ static void hosts_free(void *data)
     free(hosts->asked);
     json_decref(hosts->body);
     strlist_done(&hosts->properties);
+    free(hosts->volume);
     strlist_done(&hosts->units);
     free(hosts->runs);
     free(hosts->past.items);

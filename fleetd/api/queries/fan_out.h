@@ -52,6 +52,7 @@ struct api_hosts {
     json_t *body; /* 'question' and 'search' borrow from it. */
     struct strlist properties;
     struct strlist units;
+    char *volume;                   /* The state directory of the parameter "volume"; NULL: there is none. */
     struct followed_units followed; /* They are added to 'units'. */
     struct past_machines past;      /* With the parameter past=yes. */
     /* A machine without a cursor is read from this time on; 0: only its last entries are. */

@@ -23,6 +23,7 @@
 #include "fleetd/scheduler/problems/legacy.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/machine_names.h"
+#include "units/quadlet/quadlet.h"
 
 #define STATUS_LINES  10
 #define JOURNAL_LINES 10
@@ -105,6 +106,14 @@ static json_t *warnings_json(const struct api_request *request, const char *unit
     return warnings;
 }
 
+/* The host names the volume only if it exists, and says whether it may have data. */
+static bool has_empty_volume(const json_t *answer)
+{
+    json_t *found = json_object_get(answer, "stateDirectories");
+
+    return json_object_size(found) == 1 && json_is_false(json_object_iter_value(json_object_iter(found)));
+}
+
 json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_host *asked, const char *unit,
                               const json_t *answer)
 {
@@ -116,11 +125,25 @@ json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_
     if (report != NULL)
         json_object_set_new(json, "fleet", report_json(report));
     http_json_set_array(json, "warnings", warnings_json(hosts->request, unit, asked->machine_id, report));
+    if (hosts->volume != NULL)
+        json_object_set_new(json, "volumeIsEmpty", json_boolean(has_empty_volume(answer)));
     copy_member(json, answer, "processes");
     copy_member(json, answer, "processesLeftOut");
     copy_member(json, answer, "journal");
     copy_member(json, answer, "journalError");
     return json;
+}
+
+/* 'status' may be NULL. Borrowed. */
+static const char *reason_of(const struct api_request *request, const struct registry_unit *unit,
+                             const struct scheduler_status *status)
+{
+    if (status == NULL)
+        return unit->reason;
+    if (status->outcome == OUTCOME_ACTIVE &&
+        copy_has_finished(scheduler_report(api_scheduler(request), unit->target, unit->name), unit))
+        return "it has finished";
+    return status->reason[0] != '\0' ? status->reason : unit->reason;
 }
 
 json_t *api_hosts_unit_json(const struct api_request *request, const struct registry_unit *unit)
@@ -138,8 +161,7 @@ json_t *api_hosts_unit_json(const struct api_request *request, const struct regi
     json_object_set_new(json, "global", json_boolean(unit->requirements->global));
     if (status != NULL)
         http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
-    http_json_set_text(json, "reason",
-                       status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
+    http_json_set_text(json, "reason", reason_of(request, unit, status));
     json_object_set_new(json, "quotedMachineID",
                         http_json_text(status != NULL && status->includes_error ? status->machine_id : ""));
     if (status != NULL) {
@@ -371,6 +393,21 @@ static int begin_one_unit(struct api_hosts *hosts, struct err *err)
     return 0;
 }
 
+static int read_volume(struct api_hosts *hosts, struct err *err)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(hosts->request), hosts->request->name);
+    const char *name = api_query(hosts->request, "volume");
+
+    if (name[0] == '\0')
+        return 0;
+    hosts->volume = xasprintf(QUADLET_VOLUME_PREFIX "%s", name);
+    if (!strlist_has(&unit->requirements->state.directories, hosts->volume))
+        return err_set(err, -ENOENT, "the unit has no volume \"%.64s\"", name);
+    hosts->question.state_directories = &hosts->volume;
+    hosts->question.n_state_directories = 1;
+    return 0;
+}
+
 int api_status_get(struct api_request *request, struct err *err)
 {
     struct api_hosts *hosts =
@@ -380,6 +417,8 @@ int api_status_get(struct api_request *request, struct err *err)
 
     if (r >= 0)
         r = read_number(request, "lines", STATUS_LINES, API_JOURNAL_LINES_MAX, &lines, err);
+    if (r >= 0)
+        r = read_volume(hosts, err);
     if (r < 0)
         return r;
     hosts->question.lines = (uint32_t)lines;

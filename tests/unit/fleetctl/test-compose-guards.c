@@ -50,6 +50,10 @@
 #define IMAGE(variables) "{\"Env\": [" variables "]}"
 #define POSTGRES(v, dir) IMAGE("\"PG_VERSION=" v "-1.pgdg120+1\", \"PGDATA=" dir "\"")
 
+#define BARE(image, keys) SHOP("db: {image: " image ", " keys "}")
+#define PG17              "[\"/pg/data\"]"
+#define PG18              "[\"/pg\"]"
+
 #define MOVED         "mounts --force *name: systemd-shop-data\" at that path, or use --force"
 #define ASTRAY        "mounts --force *its new data directory /srv may lead it away*"
 #define RENAMED       "orphans --prune shop-pg.service: shop-db.service is replaced by shop-pg.service*"
@@ -75,7 +79,101 @@ static const struct row {
     enum edit_proxies proxies;
     bool is_converted;  /* The stored units have no record of a Compose file. */
     bool is_plain_unit; /* The stored db is no container. */
+
+    /* The VOLUME paths of db's image, as JSON. With only 'declared_before', the edit must pull nothing. */
+    const char *declares, *declared_before;
+    const char *targets; /* Of db's mounts after the edit, each with a blank before it; NULL: any. */
+    bool is_empty;       /* The volumes of the stored db have no file. */
 } rows[] = {
+    {.name = "the image's volume",
+     BARE("postgres:18", ""),
+     "",
+     .before = BARE("postgres:18", ""),
+     .declared_before = PG18,
+     .targets = " /pg"},
+    {.name = "two volumes of an image",
+     BARE("mongo:8", "user: a"),
+     "",
+     .before = BARE("mongo:8", ""),
+     .declared_before = "[\"/b\", \"/a/\"]",
+     .targets = " /a /b"},
+    {.name = "a volume for dumps",
+     BARE("postgres:17", "volumes: [other:/dumps]"),
+     "",
+     .before = BARE("postgres:17", "volumes: [other:/dumps]"),
+     .declared_before = PG17,
+     .targets = " /dumps /pg/data"},
+    {.name = "a volume for one of the image's paths",
+     BARE("mongo:8", "volumes: [data:/b]"),
+     "",
+     .before = BARE("mongo:8", "volumes: [data:/b]"),
+     .declared_before = "[\"/a\", \"/b\"]",
+     .targets = " /b"},
+    {.name = "a cache", BARE("redis:8", "user: a"), "", .before = BARE("redis:8", ""), .targets = ""},
+    {.name = "a cache gets a mirror",
+     BARE("redis:8", "x-fleet: {" MIRROR "}"),
+     "",
+     .before = BARE("redis:8", ""),
+     .declares = "[\"/data\"]",
+     .targets = " /data"},
+    {.name = "a minor version keeps the image's volume",
+     BARE("postgres:17.2", ""),
+     "",
+     .before = BARE("postgres:17.1", ""),
+     .declares = PG17,
+     .declared_before = PG17,
+     .is_empty = true,
+     .targets = " /pg/data"},
+    {.name = "a volume replaces the image's",
+     BARE("postgres:18", "volumes: [data:/pg]"),
+     "mounts --force *its data at /pg is in*",
+     .before = BARE("postgres:18", ""),
+     .declared_before = PG18},
+    {.name = "a volume replaces the image's empty one",
+     BARE("postgres:18", "volumes: [data:/pg]"),
+     "",
+     .before = BARE("postgres:18", ""),
+     .declared_before = PG18,
+     .is_empty = true,
+     .targets = " /pg"},
+    {.name = "a volume above an empty one at a wrong path",
+     BARE("postgres:18", "volumes: [data:/pg]"),
+     "",
+     .before = BARE("postgres:18", ""),
+     .declares = PG18,
+     .declared_before = PG17,
+     .is_empty = true,
+     .targets = " /pg"},
+    {.name = "a volume above a full one at a wrong path",
+     BARE("postgres:18", "volumes: [data:/pg]"),
+     "mounts --force *its data at /pg/data is in*",
+     .before = BARE("postgres:18", ""),
+     .declares = PG18,
+     .declared_before = PG17,
+     .targets = " /pg"},
+    {.name = "a volume above the image's",
+     BARE("postgres:17", "volumes: [data:/pg]"),
+     "",
+     .before = BARE("postgres:17", ""),
+     .declares = PG17,
+     .declared_before = PG17,
+     .is_empty = true,
+     .targets = " /pg /pg/data"},
+    {.name = "an empty volume at a wrong path",
+     BARE("postgres:18.1", ""),
+     "",
+     .before = BARE("postgres:18", ""),
+     .declares = PG18,
+     .declared_before = PG17,
+     .is_empty = true,
+     .targets = " /pg"},
+    {.name = "a full volume at a wrong path",
+     BARE("postgres:18.1", ""),
+     "",
+     .before = BARE("postgres:18", ""),
+     .declares = PG18,
+     .declared_before = PG17,
+     .targets = " /pg/data"},
     /* ---- good edits ---- */
     {.name = "no edit", SHOP(BOTH), ""},
     {.name = "a new variable", ENV(PASSWORD ", " PGDATA ", COLOR: red"), ""},
@@ -488,7 +586,7 @@ static bool survey(struct command *command, const struct compose_cluster *cluste
 {
     const char *const paths[] = {path, "more.yaml"};
     const struct strlist args = {.items = (char **)paths, .count = has_more ? 2 : 1};
-    struct apply_source *source = compose_source_new(&command->ctl, cluster);
+    struct apply_source *source = compose_source_new(&command->ctl, cluster, true);
 
     command->compose = compose_of(source);
     if (apply_request_read(&command->request, source, &args) != CTL_EXIT_DONE) {
@@ -582,7 +680,13 @@ static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret,
 {
     char name[256];
 
-    if (str_has_prefix(path, "homes?"))
+    if (streq(path, "level"))
+        *ret = json_pack("{s:i}", "level", 15);
+    else if (applied == NULL) /* The first command meets an empty cluster. */
+        *ret = NULL;
+    else if (str_has_prefix(path, "status/"))
+        *ret = json_pack("{s:[{s:b}]}", "machines", "volumeIsEmpty", current->is_empty);
+    else if (str_has_prefix(path, "homes?"))
         *ret = get_homes(path + strlen("homes?"));
     else if (streq(path, "credentials"))
         *ret = get_credentials();
@@ -623,7 +727,18 @@ static int has_value(struct ctl *ctl, const char *name, const char *value, struc
     return streq(stored, value);
 }
 
-static const struct compose_cluster cluster = {.get = get, .read_file = read_file, .has_value = has_value};
+static int pull(struct ctl *ctl, const char *image, json_t **ret, struct err *err)
+{
+    const char *paths = applied == NULL ? current->declared_before : current->declares;
+
+    if (paths == NULL && current->declared_before != NULL)
+        fail_msg("%s is pulled", image);
+    *ret = json_pack("{s:o}", "volumes", json_loads(paths ?: "[]", 0, NULL));
+    return 0;
+}
+
+static const struct compose_cluster cluster = {
+    .get = get, .read_file = read_file, .has_value = has_value, .pull = pull};
 
 /* ---- the table ---- */
 
@@ -640,6 +755,16 @@ static char *describe(const struct finding *finding)
         finding->what, finding->remedy != NULL ? ": " : "", finding->remedy ?: "");
 }
 
+static void assert_targets(const struct compose *c, const char *expected)
+{
+    const struct compose_unit *db = name_map_get(&c->edit.after, "shop-db.service");
+    _cleanup_(strbuf_done) struct strbuf found = {0};
+
+    for (size_t i = 0; i < db->rules->quadlet->mount_count; i++)
+        strbuf_addf(&found, " %s", db->rules->quadlet->mounts[i].target);
+    assert_string_equal(found.text ?: "", expected);
+}
+
 static void judge(const struct row *row, struct findings *ret)
 {
     _cleanup_(command_done) struct command first = {0}, second = {.ctl.options.force = row->is_forced};
@@ -647,13 +772,14 @@ static void judge(const struct row *row, struct findings *ret)
     bool is_complete;
 
     write_checkout("acme/shop", "compose.yaml", row->before ?: SHOP(BOTH), row->env_before, row->more_before);
-    assert_true(survey(&first, NULL, "compose.yaml", row->more_before != NULL));
+    current = row;
+    assert_true(survey(&first, row->declared_before != NULL ? &cluster : NULL, "compose.yaml",
+                       row->more_before != NULL));
     if (row->image_before != NULL)
         record_image(first.compose, row->image_before);
     if (row->is_converted)
         NAME_MAP_FOREACH (struct compose_unit, unit, &first.compose->edit.after)
             record_remove(unit->file);
-    current = row;
     applied = &first;
 
     write_checkout(row->url ?: "acme/shop", path, row->after, row->env, row->more);
@@ -661,6 +787,8 @@ static void judge(const struct row *row, struct findings *ret)
     is_complete = survey(&second, &cluster, path, row->more != NULL);
     if (row->image != NULL)
         record_image(second.compose, row->image);
+    if (row->targets != NULL)
+        assert_targets(second.compose, row->targets);
     guards_judge(&second.compose->edit, GUARDS_OF_FILE, ret);
     if (is_complete)
         guards_judge(&second.compose->edit, GUARDS_OF_UNITS, ret);
