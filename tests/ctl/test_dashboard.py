@@ -272,7 +272,7 @@ def test_dashboard_undoes_only_the_release_of_a_dry_run(b: Bench) -> None:
             assert d.refusal("POST", "/fleet/v1/rollbacks", body) == (403, "not-passed"), body
         additions: list[Json] = [{"force": True}, {"toRevision": 1}, {"source": {"login": "bob"}}]
         for more in additions:
-            body = {"units": ["a.service"], "action": "rollback", key: value}
+            body = {"units": ["a.service"], "action": "rollback", **more}
             assert d.refusal("POST", "/fleet/v1/rollouts", body) == (403, "not-passed"), body
         for origin in ("https://other.example", "null", None):
             assert d.refusal("POST", "/fleet/v1/rollbacks", undo, Origin=origin) == (403, "bad-origin"), origin
