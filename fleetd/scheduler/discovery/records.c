@@ -503,11 +503,12 @@ static void add_ports(const struct registry *registry, Fleet__ServiceInstance *i
     }
 }
 
-/* Comes after add_ports(). */
+/* Comes after add_ports(). A finished service has no container, so its gate would let clients wait. */
 static void add_unannounced_ports(Fleet__ServiceInstance *instance, const char *service,
                                   const struct place *place)
 {
-    if (service_has_all_ports(service, instance->unit, place->rules))
+    if (service_has_all_ports(service, instance->unit, place->rules) &&
+        !copy_has_finished(host_report(place->host, instance->unit), place->unit))
         instance->gate = dynamic_port(place, PORT_KEY_GATE);
     for (size_t i = 0; i < reported_count(place); i++) {
         const unsigned exposed = exposed_port(place, service, i);
