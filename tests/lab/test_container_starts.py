@@ -268,8 +268,6 @@ def test_an_application_of_3_2_gets_the_repairs_without_a_restart(lab: Lab) -> N
                                   .stdout)["level"] == 15, 60, "the new feature level")
     assert "older version" not in (said := shop.apply()), said
     assert shop.containers() == before
-    shop.file["services"]["db"]["x-fleet"] |= {"UpdateParallel": 1}
-    shop.apply()
 
     # Even a restart by systemd has the repair, and Podman's timer goes.
     inside(host, "shop-db.service", f"touch {OLD_PATH}/slow")
