@@ -130,7 +130,7 @@ components:
         reason: {type: string}
         stopped: {type: boolean, description: "No unit that publishes it is to run."}
         instanceCount: {$ref: Count, description: "The active instances of its service."}
-        verdict: {type: string, enum: [up, down, stopped, unknown], description: "Without a probe, it follows from the states and the problems."}
+        verdict: {type: string, enum: [up, down, stopped, unknown], description: "Without a probe, it follows from the states and the problems. No probe overrules an outage that visitors have shown."}
         why: {type: string, description: "The cause. Of a URL that is up: what it still lacks."}
         probe:
           type: object

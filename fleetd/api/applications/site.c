@@ -22,27 +22,11 @@ static const char *text_of(const json_t *json, const char *key)
     return json_string_value(json_object_get(json, key)) ?: "";
 }
 
-/* The problem site-down that names the URL; NULL: there is none. */
-static const json_t *find_outage(const json_t *problems, const char *url)
+static struct judgment judge_url(const json_t *url)
 {
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        const json_t *problem = json_array_get(problems, i), *parts = json_object_get(problem, "parts");
-
-        if (json_object_get(problem, "url") == NULL)
-            continue;
-        if (streq(text_of(problem, "url"), url))
-            return problem;
-        for (size_t j = 0; j < json_array_size(parts); j++)
-            if (streq(json_string_value(json_array_get(parts, j)) ?: "", url))
-                return problem;
-    }
-    return NULL;
-}
-
-static struct judgment judge_url(const json_t *url, const json_t *outage)
-{
-    const json_t *probe = json_object_get(url, "probe");
+    const json_t *probe = json_object_get(url, "probe"), *outage = json_object_get(url, "outage");
     const char *state = text_of(url, "state"), *result = text_of(probe, "result");
+    const bool has_probed = streq(result, "served") || streq(result, "open") || streq(result, "failed");
 
     if (json_is_true(json_object_get(url, "stopped")))
         return (struct judgment){URL_STOPPED, ""};
@@ -51,8 +35,8 @@ static struct judgment judge_url(const json_t *url, const json_t *outage)
     /* The state of the proxies may hide this. */
     if (json_integer_value(json_object_get(url, "instanceCount")) == 0)
         return (struct judgment){URL_DOWN, "the service has no active instance"};
-    /* A response is newer than the problem. */
-    if (outage != NULL && !streq(result, "served") && !streq(result, "open") && !streq(result, "failed"))
+    /* A response is newer than fleet's earlier requests, but tells nothing of the visitors' requests. */
+    if (outage != NULL && !(has_probed && json_is_true(json_object_get(outage, "yieldsToProbe"))))
         return (struct judgment){URL_DOWN, text_of(outage, "reason")};
     if (!streq(state, "active"))
         return (struct judgment){URL_UNKNOWN, text_of(url, "reason")};
@@ -84,12 +68,12 @@ void application_judge_site(json_t *status)
     size_t i, counts[URL_VERDICT_COUNT] = {0};
 
     json_array_foreach (urls, i, url) {
-        const struct judgment judgment =
-            judge_url(url, find_outage(json_object_get(status, "problems"), text_of(url, "url")));
+        const struct judgment judgment = judge_url(url);
 
         counts[judgment.verdict]++;
         http_json_set_text(url, "verdict", words[judgment.verdict]);
         http_json_set_text(url, "why", judgment.why);
+        json_object_del(url, "outage");
     }
     if (json_array_size(urls) > 0)
         http_json_set_text(status, "site", site_word(counts));

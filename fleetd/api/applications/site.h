@@ -4,6 +4,6 @@
 
 #include <jansson.h>
 
-/* Judges an ApplicationStatus (docs/api) by its problems, and the members "state", "reason", "stopped",
- * "instanceCount" and "probe" of its URLs. Pure. */
+/* Judges an ApplicationStatus (docs/api) by the members "state", "reason", "stopped", "instanceCount" and
+ * "probe" of its URLs, and by their "outage" with "reason" and "yieldsToProbe", which it removes. Pure. */
 void application_judge_site(json_t *status);

@@ -93,6 +93,25 @@ static void add_probe(const struct api_request *request, const struct registry_u
         (struct url_request){.unit = unit, .url = url, .wait_ms = PROBE_MS, .item = probe};
 }
 
+/* The list "problems" cannot serve for this, because it is cut and filtered. A new leader has an outage
+ * before it knows the URLs. */
+static void note_outage(const struct api_request *request, const struct registry_unit *unit, const char *url,
+                        json_t *item)
+{
+    for (const struct problem *outage = scheduler_problems(api_scheduler(request), PROBLEM_SITE_DOWN);
+         outage != NULL; outage = outage->next) {
+        const char *reason = api_is_releaser(request) ? "only an operator sees the cause" : outage->reason;
+
+        if (outage->parts.count > 0 ? !strlist_has(&outage->parts, url) : !streq(outage->unit, unit->name))
+            continue;
+        json_object_set_new(item, "outage",
+                            json_pack("{s:o, s:b}", "reason", http_json_text(reason), "yieldsToProbe",
+                                      outage->yields_to_probe));
+        if (!outage->yields_to_probe)
+            return;
+    }
+}
+
 /* Several units may publish a URL. It is stopped if all of them are. */
 static void describe_url(const struct api_request *request, const struct registry_unit *unit,
                          const struct published_url *url, json_t *items, struct probes *probes)
@@ -110,6 +129,7 @@ static void describe_url(const struct api_request *request, const struct registr
         json_object_set_new(item, "stopped", json_boolean(!is_to_run));
         http_json_set_count(item, "instanceCount",
                             count_instances(request, json_string_value(json_object_get(item, "service"))));
+        note_outage(request, unit, text, item);
         if (is_to_run && probes->is_wanted && probes->count < URL_REQUESTS_MAX)
             add_probe(request, unit, url, item, probes);
     }
@@ -145,11 +165,11 @@ int api_application_status_get(struct api_request *request, struct err *err)
     survey = unit_survey_application(registry, api_scheduler(request), id);
     status = application_summary_json(request, id, registry_application_directory(registry, id),
                                       name_map_get(&survey->applications, id));
-    application_summary_hide_reason(request, status);
     api_record_describe_application(status, request, id);
     set_data_and_problems(request, survey, status);
     application_set_services(request, survey, status);
     unit_survey_free(survey);
     describe_urls(request, json_object_get(status, "urls"), &probes);
+    application_summary_hide_reason(request, status);
     return api_urls_look(request, probes.requests, probes.count, status, application_judge_site);
 }

@@ -20,6 +20,7 @@ struct finding {
     char *reason;
     char *advice;           /* NULL: that of the kind. */
     struct strlist parts;   /* As in struct problem. */
+    bool yields_to_probe;   /* As in struct problem. */
     uint64_t grace_ms;      /* It is a problem when it has lasted this long. */
     uint64_t since_wall_ms; /* When it began, if the registry knows that; otherwise 0. */
 };

@@ -113,6 +113,7 @@ static struct finding *add_outage(struct findings *out, char *reason, struct str
     finding->parts = *urls;
     *urls = (struct strlist){0};
     finding->grace_ms = grace_ms;
+    finding->yields_to_probe = true;
     return finding;
 }
 
@@ -134,12 +135,15 @@ static void find_failing_visits(const struct scheduler *scheduler, const struct 
                                 struct strlist *urls, struct findings *out)
 {
     const struct outage_causes causes = outage_find_causes(scheduler, publisher);
+    struct finding *finding;
 
-    if (causes.down_need != NULL)
-        add_outage(out,
-                   xasprintf("its visitors' requests fail, and %s does not work", causes.down_need->name),
-                   urls, causes.count > 0 ? 0 : OUTAGE_CHANGING_MS)
-            ->advice = problem_advice("fleetctl status %s", causes.down_need->name);
+    if (causes.down_need == NULL)
+        return;
+    finding = add_outage(
+        out, xasprintf("its visitors' requests fail, and %s does not work", causes.down_need->name), urls,
+        causes.count > 0 ? 0 : OUTAGE_CHANGING_MS);
+    finding->advice = problem_advice("fleetctl status %s", causes.down_need->name);
+    finding->yields_to_probe = false;
 }
 
 void outages_find(const struct scheduler *scheduler, const char *name, struct findings *out)

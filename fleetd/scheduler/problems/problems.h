@@ -20,7 +20,8 @@ struct problem {
     const char *unit, *machine_id; /* "": none. */
     uint64_t since_wall_ms;
     char *reason, *advice;
-    struct strlist parts;        /* What it combines: topics of notices, IDs of kept copies, or URLs. */
+    struct strlist parts; /* What it combines: topics of notices, IDs of kept copies, or URLs. */
+    bool yields_to_probe; /* An outage that one good response refutes. A new leader does not know that. */
     struct problem *prev, *next; /* Of the same kind, the oldest first. */
 };
 

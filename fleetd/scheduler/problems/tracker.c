@@ -82,6 +82,7 @@ static uint64_t track(struct scheduler *scheduler, struct subject *subject, stru
     problem->reason = TAKE_PTR(finding->reason);
     problem->advice = finding->advice != NULL ? TAKE_PTR(finding->advice) : advice_of(scheduler, problem);
     strlist_copy(&problem->parts, &finding->parts);
+    problem->yields_to_probe = finding->yields_to_probe;
     if (!tracked->is_open && problem->kind != PROBLEM_SITE_DOWN &&
         problem_kind_row(problem->kind)->severity == SEVERITY_ERROR)
         outages_note_error(scheduler);

@@ -14,6 +14,7 @@
 #include "fleetd/http/json.h"
 
 #define URL(state, instances, more) "{'state':'" state "','instanceCount':" #instances more "}"
+#define OUTAGE(yields)              ",'outage':{'reason':'an outage','yieldsToProbe':" #yields "}"
 #define UP                          URL("active", 1, "")
 #define DOWN                        URL("unserved", 0, "")
 #define STOPPED                     URL("unserved", 0, ",'stopped':true")
@@ -34,8 +35,10 @@ static void test_verdicts(void **state)
         {URL("unused", 1, ",'reason':'no proxy'"), "down", "no proxy"},
         {URL("failed", 1, ",'reason':'one proxy'"), "unknown", "one proxy"},
         {URL("failed", 0, ",'reason':'one proxy'"), "down", "the service has no active instance"},
-        {URL("active", 1, ",'url':'b'"), "down", "an outage"},
-        {URL("active", 1, ",'url':'a','probe':{'result':'served'}"), "up", NULL},
+        {URL("active", 1, OUTAGE(true)), "down", "an outage"},
+        {URL("active", 1, OUTAGE(true) ",'probe':{'result':'served'}"), "up", NULL},
+        {URL("active", 1, OUTAGE(false) ",'probe':{'result':'served'}"), "down", "an outage"},
+        {URL("active", 1, OUTAGE(false) ",'probe':{'result':'open'}"), "down", "an outage"},
         {STOPPED, "stopped", NULL},
         {UP "," DOWN, "partly-down", NULL},
         {UP "," STOPPED, "partly-down", NULL},
@@ -43,8 +46,7 @@ static void test_verdicts(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        _cleanup_(freep) char *text = xasprintf(
-            "{'urls':[%s],'problems':[{'url':'a','parts':['a','b'],'reason':'an outage'}]}", rows[i].urls);
+        _cleanup_(freep) char *text = xasprintf("{'urls':[%s]}", rows[i].urls);
         _cleanup_(http_json_decrefp) json_t *status = NULL;
         const json_t *first;
 
@@ -54,6 +56,7 @@ static void test_verdicts(void **state)
         assert_non_null(status);
         application_judge_site(status);
         first = json_array_get(json_object_get(status, "urls"), 0);
+        assert_null(json_object_get(first, "outage"));
         assert_string_equal(json_string_value(json_object_get(status, "site")) ?: "-", rows[i].site ?: "-");
         assert_string_equal(json_string_value(json_object_get(first, "why")) ?: "-", rows[i].why ?: "-");
     }

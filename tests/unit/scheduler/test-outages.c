@@ -200,6 +200,9 @@ static void test_when_a_site_is_down(void **state)
         advance(&w, rows[i].due_ms - rows[i].calm_ms);
         if (!streq(outage_text(&w), rows[i].text))
             fail_msg("row %zu has the outage \"%s\"", i, outage_text(&w));
+        if (outage(&w) != NULL)
+            assert_int_equal(outage(&w)->yields_to_probe,
+                             rows[i].fault != fails_for_visitors_without_database);
         world_done(&w);
     }
 }
