@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/replicas.h"
@@ -28,22 +29,38 @@ static void find_unit(struct search *search, const struct registry_unit *unit)
         strlist_add(&search->found, name);
 }
 
-/* As in checks/dependents.h, a unit with data counts as behind every service of its application. */
-static void find_providers(struct search *search, const char *service)
+/* As in checks/dependents.h, a unit with data counts as behind every service of its application. The
+ * providers in the application 'except' do not count; "": all do. */
+static void find_providers(struct search *search, const char *service, const char *except)
 {
     const struct registry *registry = search->registry;
     const struct registry_unit *provider, *unit;
     char id[REGISTRY_SET_KEY_SIZE];
 
     REGISTRY_FOREACH (provider, registry, INDEX_ANNOUNCING, service) {
-        find_unit(search, provider);
         registry_application_of(registry, provider->name, id);
+        if (id[0] != '\0' && streq(id, except))
+            continue;
+        find_unit(search, provider);
         if (id[0] == '\0' || !name_set_add(&search->seen_applications, id))
             continue;
         REGISTRY_FOREACH (unit, registry, INDEX_SET, id)
             if (registry_is_sticky(registry, unit->requirements))
                 find_unit(search, unit);
     }
+}
+
+/* Within an application, a need with a "-" means little: each service of a Compose file has one for each
+ * other service in its network. Otherwise, a shared database would bring its project's web server along. */
+static void find_needs(struct search *search, const struct registry_unit *unit)
+{
+    const struct service_rules *rules = &unit->requirements->service;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_application_of(search->registry, unit->name, id);
+    for (size_t i = 0; i < rules->known.count; i++)
+        find_providers(search, rules->known.items[i],
+                       strlist_has(&rules->needs, rules->known.items[i]) ? "" : id);
 }
 
 static void find_proxies(struct search *search)
@@ -67,8 +84,15 @@ static bool is_service(const struct registry_unit *unit)
            r->timer_starts == NULL;
 }
 
-/* The machines of one service. */
+static bool serves_on(const struct scheduler *scheduler, const char *machine_id, const char *unit)
+{
+    return scheduler_machine_state(scheduler, machine_id) != MACHINE_LOST &&
+           copy_serves(scheduler_report(scheduler, machine_id, unit));
+}
+
+/* The machines on which one service serves. */
 struct tally {
+    const struct scheduler *scheduler;
     const char *unit;
     const char *first; /* NULL: there is none yet. */
     bool has_second;
@@ -87,7 +111,8 @@ static bool on_report(const char *unit, const char *machine_id, const struct sch
 
     if (!streq(unit, tally->unit))
         return false;
-    tally_add(tally, machine_id);
+    if (serves_on(tally->scheduler, machine_id, unit))
+        tally_add(tally, machine_id);
     return !tally->has_second;
 }
 
@@ -97,27 +122,36 @@ static void add_service(struct search *search, const struct registry_unit *owner
     const struct registry_unit *unit;
     struct site_parts *site = search->site;
     struct site_service *service = NULL;
-    struct tally tally = {0};
+    struct tally tally = {.scheduler = search->scheduler};
+    const char *placed = NULL;
 
     for (size_t i = 0; (unit = registry_rollout_instance(registry, owner, i)) != NULL; i++) {
+        struct site_instance *instance;
+
         if (!is_service(unit))
             continue;
-        for (size_t j = 0; j < unit->requirements->service.needs.count && service == NULL; j++)
-            find_providers(search, unit->requirements->service.needs.items[j]);
+        if (service == NULL)
+            find_needs(search, unit);
         service = NAME_MAP_ENSURE(&site->services, owner->name, struct site_service);
         service->is_global = unit->requirements->global;
         service->has_lease |= unit->has_tied_lease || unit->requirements->stop_ms > 0;
-        NAME_MAP_ENSURE(&site->instances, unit->name, struct site_instance)->service = service;
+        instance = NAME_MAP_ENSURE(&site->instances, unit->name, struct site_instance);
+        instance->service = service;
         tally.unit = unit->name;
         if (service->is_global)
             scheduler_reports_each(search->scheduler, unit->name, on_report, &tally);
         if (unit->target[0] == '\0' ||
             scheduler_machine_state(search->scheduler, unit->target) == MACHINE_LOST)
             continue;
-        tally_add(&tally, unit->target);
+        placed = unit->target;
+        instance->serves = serves_on(search->scheduler, unit->target, unit->name);
+        if (instance->serves)
+            tally_add(&tally, unit->target);
         if (registry_is_sticky(registry, unit->requirements))
             name_set_add(&site->machines, unit->target);
     }
+    if (tally.first == NULL && placed != NULL)
+        name_set_add(&site->machines, placed);
     if (service == NULL || tally.first == NULL)
         return;
     service->machine_count = tally.has_second ? 2 : 1;

@@ -13,7 +13,7 @@ struct scheduler;
 struct site_service {
     bool is_global;
     bool has_lease;       /* It stops while its host reaches no leader. */
-    size_t machine_count; /* The machines that have it, and are not lost. Counted up to 2. */
+    size_t machine_count; /* The machines on which it serves. Counted up to 2. */
 };
 
 struct site_parts {
@@ -21,13 +21,14 @@ struct site_parts {
     char *subject;             /* The name in its first URL, or else the application's. */
     struct name_map services;  /* Unit or template -> struct site_service */
     struct name_map instances; /* Unit or replica -> struct site_instance */
-    struct name_set own;       /* The units and templates of the application itself. */
+    struct name_set own;       /* Units and templates of the application. They have short titles. */
     struct name_set
         machines; /* Ids. The loss of any other machine leaves each service and its data in place. */
 };
 
 struct site_instance {
     const struct site_service *service;
+    bool serves;
 };
 
 /* 'id' must be that of an application. */

@@ -55,7 +55,7 @@ void survival_init(struct survival *survival, const struct site_parts *site)
     *survival = (struct survival){.site = site};
     NAME_MAP_FOREACH (struct site_service, service, &site->services)
         if (service->machine_count == 0)
-            survival_doubt(survival, about(site, name_map_name(service), "has no host now"));
+            survival_doubt(survival, about(site, name_map_name(service), "has no active instance now"));
 }
 
 void survival_done(struct survival *survival)
@@ -104,14 +104,14 @@ static void note_failover(struct survival *survival, const struct prospect *pros
     survival->loss_ms = prospect->loss_ms;
 }
 
-/* Another replica stands in for a lost one, but not for its data. */
+/* Another replica that serves stands in for a lost one, but not for its data. */
 static void judge_prospect(struct survival *survival, const struct survival_trial *trial,
                            const struct prospect *prospect, struct hindrance *first)
 {
     const struct site_instance *instance = name_map_get(&survival->site->instances, prospect->unit);
 
     if (instance == NULL || prospect->kind == PROSPECT_REPLICATED ||
-        (instance->service->machine_count > 1 && prospect->data_unit == NULL))
+        (instance->service->machine_count > (instance->serves ? 1u : 0u) && prospect->data_unit == NULL))
         return;
     if (prospect->kind == PROSPECT_UNPLACED && prospect->data_unit != NULL)
         note(first, prospect->no_failover != NULL ? SURVIVAL_MIRROR : SURVIVAL_NO_MIRROR, prospect->data_unit,
@@ -150,20 +150,26 @@ static struct hindrance find_hindrance(struct survival *survival, const struct s
     return first;
 }
 
-static char *describe(const struct site_parts *site, const struct hindrance *hindrance)
+static char *describe(const struct survival *survival, const struct hindrance *hindrance)
 {
-    _cleanup_(freep) char *title = site_parts_title(site, hindrance->unit);
+    _cleanup_(freep) char *title = site_parts_title(survival->site, hindrance->unit);
 
     switch (hindrance->cause) {
     case SURVIVAL_ONLY_HOST: return xstrdup("it is the only host");
     case SURVIVAL_NO_MIRROR: return xasprintf("%s has no mirror", title);
-    case SURVIVAL_MIRROR: return xasprintf("%s does not fail over, because %s", title, hindrance->detail);
+    case SURVIVAL_MIRROR:
+        if (survival->omits_details)
+            return xasprintf("%s does not fail over", title);
+        return xasprintf("%s does not fail over, because %s", title, hindrance->detail);
     case SURVIVAL_MAJORITY:
         return xasprintf("the other hosts are no majority, so %s %s", title, hindrance->detail);
     case SURVIVAL_BRAKE: return xasprintf("the mass-failure brake keeps %s from moving", title);
     case SURVIVAL_ONLY_COPY: return xasprintf("%s runs only there", title);
     case SURVIVAL_ROOM: return xasprintf("no other host has the capacity for %s", title);
-    default: return xasprintf("%s gets no other host (%s)", title, hindrance->detail);
+    default:
+        if (survival->omits_details)
+            return xasprintf("%s gets no other host", title);
+        return xasprintf("%s gets no other host (%s)", title, hindrance->detail);
     }
 }
 
@@ -175,7 +181,7 @@ void survival_add_trial(struct survival *survival, const struct survival_trial *
 
     if (hindrance.cause == SURVIVAL_CAUSE_COUNT)
         return;
-    reason = describe(survival->site, &hindrance);
+    reason = describe(survival, &hindrance);
     GROW(survival->losses, survival->loss_capacity, survival->loss_count + 1);
     loss = &survival->losses[survival->loss_count++];
     *loss = (struct fatal_loss){.hostname = xstrdup(trial->hostname),

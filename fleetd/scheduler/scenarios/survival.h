@@ -47,6 +47,7 @@ struct fatal_loss {
 
 struct survival {
     const struct site_parts *site; /* Borrowed. */
+    bool omits_details;            /* No reason quotes the rules of a unit. */
     struct fatal_loss *losses;
     size_t loss_count, loss_capacity;
     char *doubt;      /* Why "survives" cannot be said; NULL: it can. */

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "fleetd/scheduler/scenarios/site_parts.h"
 #include "raftstore/registry/applications.h"
 #include "tests/unit/support/api-world.h"
 
@@ -100,6 +101,56 @@ static void the_status_has_only_the_services_and_problems_of_its_application(voi
     assert_lacks(world, "other.service");
     ask(world, "GET", V1 "/application-status/0", NULL);
     assert_int_equal(world->status, 404);
+}
+
+static struct site_parts parts_of(struct world *world, const char *unit)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    struct site_parts site;
+
+    registry_application_of(world->registry, unit, id);
+    site_parts_init(&site, world->registry, &world->scheduler, id);
+    return site;
+}
+
+/* As from two Compose files with a shared network. */
+static void a_site_has_the_database_of_another_project_but_not_its_neighbours(void **state)
+{
+    struct world *world = *state;
+    _cleanup_(site_parts_done) struct site_parts site = {0};
+
+    apply(world, 200, "/blog", 0, "blog-db.service", STATE("rows") FLEET "Announce=5432\nNeeds=-blog-web\n",
+          "blog-web.service", WEB "Needs=blog-db\n", NULL);
+    apply(world, 200, "/shop", 0, "shop-web.service", WEB "Needs=-blog-db -shop-cache\n",
+          "shop-cache.service", RUNS FLEET "Announce=6379\nNeeds=-shop-web\n", "shop-worker.service",
+          STATE("jobs"), NULL);
+    site = parts_of(world, "shop-web.service");
+    assert_non_null(name_map_get(&site.services, "blog-db.service"));
+    assert_null(name_map_get(&site.services, "blog-web.service"));
+    assert_int_equal(name_map_count(&site.services), 4);
+}
+
+static void a_site_counts_only_the_copies_that_serve(void **state)
+{
+    static const char *const services[] = {"agent.service", "web@.service"};
+    struct world *world = *state;
+    _cleanup_(site_parts_done) struct site_parts site = {0};
+
+    apply(world, 200, "/shop", 0, "web@.service", WEB, "agent.service", RUNS FLEET "Global=true\n", NULL);
+    place(world, "web@1.service", ID_A);
+    place(world, "web@2.service", ID_B);
+    fake_scheduler_report(&world->scheduler, "agent.service", ID_A, "active", true);
+    fake_scheduler_report(&world->scheduler, "agent.service", ID_B, "failed", true);
+    fake_scheduler_report(&world->scheduler, "web@1.service", ID_A, "active", true);
+    fake_scheduler_report(&world->scheduler, "web@2.service", ID_B, "failed", true);
+    site = parts_of(world, "agent.service");
+    for (size_t i = 0; i < ARRAY_SIZE(services); i++) {
+        const struct site_service *service = name_map_get(&site.services, services[i]);
+
+        assert_int_equal(service->machine_count, 1);
+    }
+    assert_true(name_set_has(&site.machines, ID_A));
+    assert_false(name_set_has(&site.machines, ID_B));
 }
 
 static void no_unit_joins_a_published_service(void **state)
@@ -600,6 +651,8 @@ int main(void)
         TWO(a_snapshot_knows_which_application_has_left_data),
         TWO(a_failed_rollout_may_return_to_shared_data),
         TWO(the_status_has_only_the_services_and_problems_of_its_application),
+        TWO(a_site_has_the_database_of_another_project_but_not_its_neighbours),
+        TWO(a_site_counts_only_the_copies_that_serve),
         TWO(an_edited_copy_takes_no_database),
         TWO(an_application_keeps_the_data_that_it_has_renamed),
     };

@@ -33,7 +33,8 @@ static const struct row {
     const char *down;   /* The unit of an outage. */
     const char *leased; /* A service with a lease. */
     const char *absent; /* A service without a machine. */
-    bool loses_majority, brakes, is_only_host;
+    const char *failed; /* A replica that does not serve. The other one does. */
+    bool omits_details, loses_majority, brakes, is_only_host;
 } rows[] = {
     {"a service moves", HOLDS, .prospects = {{MOVES(WEB)}}, .down = WEB},
     {"a unit of another site stays", HOLDS, .prospects = {{STAYS("blog.service", "blog.service")}}},
@@ -52,6 +53,10 @@ static const struct row {
      .prospects = {{UNPLACED(WEB, OBSTACLE_ROOM)}}},
     {"a rule", FAILS "web gets no other host (a rule)", .prospects = {{UNPLACED(WEB, OBSTACLE_RULES)}}},
     {"another replica stands in", HOLDS, .prospects = {{UNPLACED(REPLICA, OBSTACLE_RULES)}}},
+    {"also for one that has failed", HOLDS, .prospects = {{UNPLACED(REPLICA, OBSTACLE_RULES)}},
+     .failed = REPLICA},
+    {"no rule for a releaser", FAILS "web gets no other host", .prospects = {{UNPLACED(WEB, OBSTACLE_RULES)}},
+     .omits_details = true},
     {"but not for data", FAILS "api@1 has no mirror", .prospects = {{STAYS(REPLICA, REPLICA)}}},
     {"the only proxy", FAILS PROXY " runs only there", .down = PROXY},
     {"without a majority, what runs elsewhere runs on", HOLDS, .prospects = {{MOVES(REPLICA)}},
@@ -65,21 +70,23 @@ static const struct row {
     {"one host", FAILS "it is the only host", .prospects = {{STAYS(DB, DB)}}, .is_only_host = true},
     {"another scheduler", "shop.example.com may not survive the loss of a host: web has another scheduler",
      .prospects = {{.unit = WEB, .kind = PROSPECT_UNKNOWN}}},
-    {"a service is down already", "shop.example.com may not survive the loss of a host: db has no host now",
-     .absent = DB},
+    {"a service is down already",
+     "shop.example.com may not survive the loss of a host: db has no active instance now", .absent = DB},
 };
 
 static void add_service(struct site_parts *site, const struct row *row, const char *name,
                         const char *instance)
 {
     struct site_service *service = NAME_MAP_ENSURE(&site->services, name, struct site_service);
+    struct site_instance *copy = NAME_MAP_ENSURE(&site->instances, instance, struct site_instance);
 
     service->is_global = streq(name, PROXY);
     service->has_lease = streq(name, row->leased ?: "");
-    service->machine_count = streq(name, instance) ? 1 : 2;
+    service->machine_count = streq(name, instance) || row->failed != NULL ? 1 : 2;
     if (streq(name, row->absent ?: ""))
         service->machine_count = 0;
-    NAME_MAP_ENSURE(&site->instances, instance, struct site_instance)->service = service;
+    copy->service = service;
+    copy->serves = service->machine_count > 0 && !streq(instance, row->failed ?: "");
     if (str_has_prefix(name, "shop-"))
         name_set_add(&site->own, name);
 }
@@ -110,6 +117,7 @@ static void check(const struct row *row, const char *const *hosts, const char *w
     _cleanup_(freep) char *summary = NULL;
 
     survival_init(&survival, &site);
+    survival.omits_details = row->omits_details;
     for (; *hosts != NULL; hosts++)
         survival_add_trial(&survival, &(struct survival_trial){"id", *hosts, &outcome, !row->loses_majority,
                                                                row->is_only_host});
