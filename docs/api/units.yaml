@@ -593,7 +593,7 @@ components:
       required: [url, service, state, certificate]
       properties:
         url: {type: string}
-        service: {type: string}
+        service: {type: string, description: "In an application, it is empty for a releaser that may not know of the unit."}
         state: {$ref: DeliveryState}
         certificate:
           type: string

@@ -130,6 +130,23 @@ json_t *application_summary_json(const struct api_request *request, const char *
     return json;
 }
 
+/* A service has the name of its unit. */
+static void hide_services(const struct api_request *request, json_t *application)
+{
+    const struct registry_unit *unit;
+    json_t *url;
+    size_t i;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_SET,
+                      json_string_value(json_object_get(application, "id"))) {
+        _cleanup_(freep) char *service = api_sees(request, unit->name) ? NULL : service_name_of(unit->name);
+
+        json_array_foreach (json_object_get(application, "urls"), i, url)
+            if (service != NULL && streq(json_string_value(json_object_get(url, "service")), service))
+                http_json_set_text_or_empty(url, "service", "");
+    }
+}
+
 /* The reason begins with a unit, and may quote its file or its output. */
 void application_summary_hide_reason(const struct api_request *request, json_t *application)
 {
@@ -141,4 +158,6 @@ void application_summary_hide_reason(const struct api_request *request, json_t *
 
     if (registry_unit(api_registry(request), name) != NULL && !api_sees(request, name))
         http_json_set_text(application, "reason", text);
+    if (api_is_releaser(request))
+        hide_services(request, application);
 }

@@ -154,6 +154,16 @@ static void find_candidates(const struct api_request *request, struct api_surviv
     qsort(work->candidates, work->count, sizeof *work->candidates, compare_candidates);
 }
 
+/* A unit without a short title has its whole name, which api_screen_for_releaser() hides. */
+static void drop_hidden_titles(const struct api_request *request, struct site_parts *site)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_SET, request->name)
+        if (!api_sees(request, unit->name))
+            name_set_remove(&site->own, unit->name);
+}
+
 int api_survival_get(struct api_request *request, struct err *err)
 {
     struct api_survival *work;
@@ -163,7 +173,9 @@ int api_survival_get(struct api_request *request, struct err *err)
     work = api_work_new(request, sizeof *work, api_survival_free);
     work->end_ms = api_now_ms(request->api) + api_time_left_ms(request, TIME_MS);
     site_parts_init(&work->site, api_registry(request), api_scheduler(request), request->name);
+    drop_hidden_titles(request, &work->site);
     survival_init(&work->survival, &work->site);
+    work->survival.omits_details = api_is_releaser(request);
     plan_voters_read(request, &work->voters);
     if (survival_verdict(&work->survival) != SURVIVAL_IDLE)
         find_candidates(request, work);

@@ -756,6 +756,40 @@ static void an_application_tells_nothing_of_other_units(void **state)
     assert_has(world, "\"reason\":\"another unit is degraded\"");
 }
 
+/* The units have the names of a Compose project, whose titles are short. */
+static void a_releaser_gets_true_verdicts_without_names(void **state)
+{
+    struct world *world = *state;
+    char id[REGISTRY_SET_KEY_SIZE], text[] = HIDDEN;
+    struct problem outage = {PROBLEM_SITE_DOWN, "blog-" HIDDEN ".service", "", .reason = text,
+                             .advice = text};
+    _cleanup_(freep) char *survival = NULL, *status = NULL;
+
+    assert_int_equal(
+        send_as(world, &root, "PATCH", "settings", "{\"settings\":{\"service_network\":\"10.96.0.0/16\"}}"),
+        200);
+    add_machine(world, ID_B, "beta", "10.0.0.2", 2);
+    apply(world, "/blog", "blog-job.service", JOB_FILE("blog-job"), outage.unit,
+          OTHER_FILE("blog-" HIDDEN) "Announce=80\nPublish=http://blog.test\n", "blog-proxy.service",
+          "[Service]\nExecStart=/bin/true\nLoadCredential=fleet.routes\n", NULL);
+    registry_set_key(registry_unit(world->registry, outage.unit)->set, id);
+    survival = xasprintf("survival/%s", id);
+    status = xasprintf("application-status/%s", id);
+    assert_int_equal(send_as(world, &root, "GET", survival, NULL), 200);
+    assert_has(world, ": " HIDDEN " has no active instance");
+    assert_int_equal(send_as(world, &ci, "GET", survival, NULL), 200);
+    assert_has(world, ": another unit has no active instance");
+
+    place(world, "blog-proxy.service", ID_A);
+    fake_scheduler_report(&world->scheduler, outage.unit, ID_A, "active", true);
+    fake_scheduler_report(&world->scheduler, "blog-proxy.service", ID_A, "active", true);
+    world->scheduler.problems[PROBLEM_SITE_DOWN] = &outage;
+    assert_int_equal(send_as(world, &ci, "GET", status, NULL), 200);
+    assert_has(world, "\"site\":\"down\"");
+    assert_has(world, "\"why\":\"only an operator sees the cause\"");
+    assert_lacks(world, HIDDEN);
+}
+
 /* An echo must not tell which of the names exist. */
 static void a_message_finds_no_unit(void **state)
 {
@@ -807,6 +841,7 @@ int main(void)
         SHOP(every_route_keeps_a_releaser_to_its_units),
         SHOP(a_releaser_compares_only_the_urls_of_its_application),
         SHOP(an_application_tells_nothing_of_other_units),
+        SHOP(a_releaser_gets_true_verdicts_without_names),
         SHOP(a_message_finds_no_unit),
         SHOP(a_long_message_is_cut),
     };
