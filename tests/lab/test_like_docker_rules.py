@@ -72,6 +72,7 @@ EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
     ({}, "", ["1,a,user,user,9,9", "1,a,capability,sys_admin,-,effective"], None),
     ({}, "", ["1,a,user,user,0,0", "1,a,capability,net_raw,-,effective"], None),
     ({"secrets": ["s"]}, "", ["1,a,mount,/run/secrets/s,ro,rw"], "secret-files"),
+    ({"secrets": ["s"]}, "", ["1,a,mount,/run/secrets,-,ro"], "secret-files"),
     ({"secrets": ["s"]}, "", ["1,a,content,/run/secrets/s,one,two"], None),
     (DIRECTORY, "", ["1,a,owner and mode,/data,0:0,9:9"], "volume-owner"),
     (DIRECTORY, "", ["1,a,write,/data,done,EACCES"], None),

@@ -92,6 +92,8 @@ def capabilities(d: Difference, c: Context) -> bool:
 def secret_files(d: Difference, c: Context) -> bool:
     if "secrets" not in c.service.keys or not d.subject.startswith("/run/secrets"):
         return False
+    if (d.aspect, d.subject, d.docker) == ("mount", "/run/secrets", ABSENT):
+        return True
     return (d.aspect, d.fleet) in [("mount", "rw"), ("owner and mode", "0:0 100444")]
 
 
