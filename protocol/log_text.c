@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
 
@@ -12,14 +14,19 @@
 #define COLOUR_MAX   64 /* Bytes of the sequence that sets a colour. */
 #define COLOUR_RESET "\033[0m"
 #define REPLACEMENT  "\xef\xbf\xbd"
+#define RETURN_MARK  " \xe2\x90\x8d " /* U+240D */
+
+/* A progress bar updates its line after each carriage return. */
+#define UPDATES_MAX  8 /* A line with more shows only the first and the last ones. */
+#define UPDATES_KEPT 3 /* At each end. */
 
 struct screen {
     struct strbuf text;
-    size_t line;      /* Where the present line begins. */
-    size_t erasable;  /* Where the text after the last colour begins. */
-    bool is_returned; /* The next character replaces the line. */
-    bool is_coloured;
-    char colour[COLOUR_MAX + 1]; /* The sequence that has come after a carriage return. */
+    size_t updates;            /* Of the present line, with its first text. */
+    size_t head_end;           /* Where its first UPDATES_KEPT updates end. */
+    size_t tail[UPDATES_KEPT]; /* Where the marks of its last updates begin, by their number. */
+    bool is_returned;          /* The next character begins an update. */
+    bool is_coloured, has_colours;
 };
 
 static bool is_within(const char *at, const char *end, char first, char last)
@@ -55,12 +62,17 @@ static const char *skip_sequence(const char *at, const char *end)
     if (at < end && has_only(at, at + 1, "]PX^_"))
         return skip_string(at + 1, end);
     if (at < end && *at == '[') {
-        for (at++; is_within(at, end, ' ', '?');)
+        const char *parameters = ++at;
+
+        while (is_within(at, end, '0', '?'))
             at++;
-    } else {
         while (is_within(at, end, ' ', '/'))
             at++;
+        /* What follows an unfinished sequence is text, such as an address. */
+        return is_within(at, end, '@', '~') ? at + 1 : parameters;
     }
+    while (is_within(at, end, ' ', '/'))
+        at++;
     return is_within(at, end, '0', '~') ? at + 1 : at;
 }
 
@@ -76,56 +88,44 @@ static bool moves_to_first_column(const char *at, const char *end)
     return end - at <= 4 && is_control(at, end, "01", 'G');
 }
 
-static void cut_at(struct screen *screen, size_t size)
-{
-    screen->text.size = size;
-    if (screen->text.text != NULL)
-        screen->text.text[size] = '\0';
-}
-
 static void set_colour(struct screen *screen, const char *at, size_t size)
 {
-    if (screen->is_returned) {
-        memcpy(screen->colour, at, size);
-        screen->colour[size] = '\0';
-        return;
-    }
     strbuf_add_bytes(&screen->text, at, size);
-    screen->erasable = screen->text.size;
+    screen->has_colours = true;
     screen->is_coloured = size != strlen(COLOUR_RESET) || memcmp(at, COLOUR_RESET, size) != 0;
 }
 
 static void put(struct screen *screen, const char *bytes, size_t size)
 {
-    if (screen->is_returned) {
-        cut_at(screen, screen->line);
-        screen->erasable = screen->line;
-        screen->is_returned = screen->is_coloured = false;
-        if (screen->colour[0] != '\0')
-            set_colour(screen, screen->colour, strlen(screen->colour));
-        screen->colour[0] = '\0';
+    if (screen->updates == 0) {
+        screen->updates = 1;
+    } else if (screen->is_returned) {
+        if (screen->updates == UPDATES_KEPT)
+            screen->head_end = screen->text.size;
+        screen->tail[screen->updates++ % UPDATES_KEPT] = screen->text.size;
+        strbuf_add(&screen->text, RETURN_MARK);
     }
+    screen->is_returned = false;
     strbuf_add_bytes(&screen->text, bytes, size);
 }
 
-static void erase_character(struct screen *screen)
+static void leave_out_updates(struct screen *screen)
 {
-    size_t size = screen->text.size;
+    _cleanup_(freep) char *tail = xstrdup(screen->text.text + screen->tail[screen->updates % UPDATES_KEPT]);
 
-    if (screen->is_returned || size == screen->erasable)
-        return;
-    do
-        size--;
-    while (((unsigned char)screen->text.text[size] & 0xc0) == 0x80);
-    cut_at(screen, size);
+    screen->text.size = screen->head_end;
+    strbuf_addf(&screen->text, "%s" RETURN_MARK "[%zu updates left out]%s",
+                screen->has_colours ? COLOUR_RESET : "", screen->updates - UPDATES_KEPT - UPDATES_KEPT, tail);
 }
 
 static void end_line(struct screen *screen, const char *separator)
 {
+    if (screen->updates > UPDATES_MAX)
+        leave_out_updates(screen);
     if (screen->is_coloured)
         strbuf_add(&screen->text, COLOUR_RESET);
     strbuf_add(&screen->text, separator);
-    *screen = (struct screen){.text = screen->text, .line = screen->text.size, .erasable = screen->text.size};
+    *screen = (struct screen){.text = screen->text};
 }
 
 static size_t take_character(struct screen *screen, const char *at, const char *end)
@@ -137,8 +137,6 @@ static size_t take_character(struct screen *screen, const char *at, const char *
         end_line(screen, "\n");
     else if (rune == '\r')
         screen->is_returned = true;
-    else if (rune == '\b')
-        erase_character(screen);
     else if (rune == UTF8_ERROR)
         put(screen, REPLACEMENT, strlen(REPLACEMENT));
     else if (rune == '\t' || utf8_is_plain(rune))

@@ -39,7 +39,8 @@ ENTRIES = [
     entry("podman", "shop-web", b"Error: no space left"),
     *[entry("podman", "podman", EVENT.format("health_status").encode())] * 100,
 ]
-LINES = ["Failed once", "ready", "a euro: €", "DEBUG", "Jan 01 00:00:01 node1 systemd[1]: Stopped", "Error: no space left"]
+LINES = ["Failed once", "ready", "a euro: €", "DEBUG", "x \u240d Jan 01 00:00:01 node1 systemd[1]: Stopped",
+         "Error: no space left"]
 
 
 def serve(b: Bench, entries: list[Json] = ENTRIES) -> None:

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a unit writes to its log. The text must be harmless, and a second conversion must not change it. */
+/* What a unit writes to its log. The text must be harmless, nothing may erase it, and a second
+ * conversion must not change it. */
 #include <config.h>
 
 #include <assert.h>
@@ -21,6 +22,20 @@ static size_t count_newlines(const char *bytes, size_t size)
     return count;
 }
 
+/* The visible characters before the first escape sequence stay, unless the text says that it lacks some. */
+static void check_nothing_vanishes(const char *bytes, size_t size, const char *text)
+{
+    const bool is_shortened = strstr(text, " updates left out]") != NULL;
+
+    for (size_t i = 0; i < size && bytes[i] != '\033' && !(is_shortened && bytes[i] == '\r'); i++) {
+        if (bytes[i] <= ' ' || bytes[i] > '~')
+            continue;
+        text = strchr(text, bytes[i]);
+        assert(text != NULL);
+        text++;
+    }
+}
+
 static void check_text(const char *bytes, size_t size, bool keeps_colours)
 {
     _cleanup_(freep) char *text = log_text(bytes, size, keeps_colours), *line = xasprintf("%s\n", text),
@@ -29,6 +44,7 @@ static void check_text(const char *bytes, size_t size, bool keeps_colours)
     bool is_coloured = false;
 
     assert(streq(text, again));
+    check_nothing_vanishes(bytes, size, text);
     assert(count_newlines(text, strlen(text)) <= count_newlines(bytes, size));
     for (const char *at = text; at < end;) {
         uint32_t rune;

@@ -31,7 +31,8 @@ printf 'half'; sleep 0.2; echo ' a line'
 seq 14000 | tr '\n' ' '; echo
 """
 LONG = "".join(f"{number} " for number in range(1, 14001))  # Longer than conmon's buffer, and than journald's LineMax=.
-LINES = ["ready", "", "  indented  ", "100%", "caf\ufffd calm", "twice", "twice", HASH, "Error: only DEBUG", "half a line", LONG]
+LINES = ["ready", "", "  indented  ", " 10% \u240d  50% \u240d 100%", "caf\ufffd calm", "twice", "twice", HASH,
+         "Error: only DEBUG", "half a line", LONG]
 TRACEBACK = ["Traceback (most recent call last):", '  File "app.py", line 1, in <module>', "KeyError: SECRET_KEY"]
 CRASH = "".join(f"printf '\\033[31m%s\\033[0m\\n' '{line}' >&2\n" for line in TRACEBACK) + "exit 1\n"
 JOB = {"x-fleet": {"RunOnce": "yes"}}
@@ -127,6 +128,7 @@ def test_docker_compose_logs_has_the_same_lines(cluster: Cluster) -> None:
         command = f"docker compose -f /root/shop/compose.yaml logs --no-log-prefix {name} 2>&1 | od -An -v -tx1"
         text = wait_until(lambda: bytes.fromhex(host.run(["sh", "-c", command], timeout=60).stdout).decode(errors="replace"), 60,
                           "Docker's last line", accept=lambda logged: "14000" in logged)
-        on_terminal = [line.rstrip("\r").split("\r")[-1] for line in re.sub(r"\033(\[[\d;]*\w|\].*?\a)", "", text).split("\n")]
-        assert on_terminal[:-1] == ours[f"shop-{name}"], (name, [line[:80] for line in on_terminal])
+        as_text = [line.rstrip("\r").replace("\r", " \u240d ")
+                   for line in re.sub(r"\033(\[[\d;]*\w|\].*?\a)", "", text).split("\n")]
+        assert as_text[:-1] == ours[f"shop-{name}"], (name, [line[:80] for line in as_text])
     docker(host, "compose", "-f", "/root/shop/compose.yaml", "down")

@@ -17,6 +17,7 @@
 
 #define BYTES(text) text, sizeof(text) - 1
 #define ID          "b21c83a182febc643825c87716e2b18590206dddac5c2287cb28995e0419bff2"
+#define CR          " \xe2\x90\x8d "
 #define WHEN        "2027-01-05 03:40:15.51 +0100 CET m=+0.08 "
 
 static void test_text(void **state)
@@ -32,21 +33,31 @@ static void test_text(void **state)
         {BYTES("2\r\n"), "2", NULL},       /* containers/conmon#269 */
         {BYTES("a\r\r\n"), "a", NULL},
         {BYTES("a\r\n\tb\n\n"), "a\n\tb\n", NULL},
-        {BYTES(" 10%\r 50%\r100%\r\n"), "100%", NULL},
-        {BYTES("one\n1\r2"), "one\n2", NULL},
-        {BYTES("wait\033[2K\033[1Gdone"), "done", NULL},
+        {BYTES(" 10%\r 50%\r100%\r\n"), " 10%" CR " 50%" CR "100%", NULL},
+        {BYTES("login failed user=x\rlogin ok"), "login failed user=x" CR "login ok", NULL},
+        {BYTES("\ra\r\r\rb"), "a" CR "b", NULL},
+        {BYTES("1\r2\r3\r4\r5\r6\r7\r8"), "1" CR "2" CR "3" CR "4" CR "5" CR "6" CR "7" CR "8", NULL},
+        {BYTES("a\n1\r2\r3\r4\r5\r6\r7\r8\r9\r10\r\nb\rc"),
+         "a\n1" CR "2" CR "3" CR "[4 updates left out]" CR "8" CR "9" CR "10\nb" CR "c", NULL},
+        {BYTES("\033[31m1\r2\r3\r4\033[0m\r5\r6\r7\r8\r9"),
+         "1" CR "2" CR "3" CR "[3 updates left out]" CR "7" CR "8" CR "9",
+         "\033[31m1" CR "2" CR "3\033[0m" CR "[3 updates left out]" CR "7" CR "8" CR "9"},
+        {BYTES("one\n1\r2"), "one\n1" CR "2", NULL},
+        {BYTES("wait\033[2K\033[1Gdone"), "wait" CR "done", NULL},
         {BYTES("a\033[10Gb"), "ab", NULL},
-        {BYTES("|\b/\b\xc3\xa4\b-"), "-", NULL},
-        {BYTES("a\n\b\bb"), "a\nb", NULL},
+        {BYTES("|\b/\b\xc3\xa4\b-"), "| / \xc3\xa4 -", NULL},
+        {BYTES("a\n\b\bb"), "a\n  b", NULL},
         {BYTES("\033[1;31mred\033[0m\r\n"), "red", "\033[1;31mred\033[0m"},
         {BYTES("\033[31ma\nb"), "a\nb", "\033[31ma\033[0m\nb"},
-        {BYTES("\033[31m1\r\033[32m2"), "2", "\033[32m2\033[0m"},
+        {BYTES("\033[31m1\r\033[32m2"), "1" CR "2", "\033[31m1\033[32m" CR "2\033[0m"},
         {BYTES("\033[31m1\r\033[0m\n"), "1", "\033[31m1\033[0m"},
         {BYTES("\033[2J\033[H\033[?25l\033[6n\033[>4;2m\033c\033(0a"), "a", NULL},
         {BYTES("\033]0;title\aa\033]8;;http://x\033\\b"), "ab", NULL},
         {BYTES("\033]52;c;open"), "52;c;open", NULL},
         {BYTES("a\033"), "a", NULL},
-        {BYTES("a\033[3"), "a", NULL},
+        {BYTES("a\033[3"), "a3", NULL},
+        {BYTES("user=\033[ 203.0.113.9 failed"), "user= 203.0.113.9 failed", NULL},
+        {BYTES("a\033[1K\033[Db\033[P"), "ab", NULL},
         {BYTES("a\0b\a\xc2\x9b\xe2\x80\xae."), "a b   .", NULL},
         {BYTES("caf\xe9 \xe2\x82\xac"), "caf\xef\xbf\xbd \xe2\x82\xac", NULL},
     };
