@@ -161,6 +161,7 @@ static struct url_response response_of(const Fleet__UrlResponse *message)
         .is_late = message->is_late != 0,
         .is_slow = message->is_slow != 0,
         .is_stale = message->is_stale != 0,
+        .has_served = message->has_served != 0,
     };
 }
 

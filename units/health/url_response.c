@@ -15,6 +15,11 @@
 #define HURRY_MS          300000u
 #define LATE_PAUSE_MIN_MS 1000u
 
+/* For a copy that has served, and may now fail because of its load. A rollout waits only a second for the
+ * response that takes a single failure back. */
+#define RELAPSE_PAUSE_MIN_MS 250u
+#define RELAPSE_PAUSE_MAX_MS 10000u
+
 bool url_status_is_served(unsigned status)
 {
     return status >= 200 && status < 500;
@@ -40,7 +45,7 @@ char *url_status_text(unsigned status)
 bool url_response_equals(struct url_response a, struct url_response b)
 {
     return a.status == b.status && a.is_late == b.is_late && a.is_slow == b.is_slow &&
-           a.is_stale == b.is_stale;
+           a.is_stale == b.is_stale && a.has_served == b.has_served;
 }
 
 /* A proxy would turn the first three into 502, 503 or 504. */
@@ -86,8 +91,9 @@ static uint64_t within(uint64_t ms, uint64_t least_ms, uint64_t most_ms)
     return MIN(MAX(ms, least_ms), most_ms);
 }
 
-uint64_t url_pause_ms(struct time_to_serve time, unsigned status, uint64_t age_ms)
+uint64_t url_pause_ms(struct time_to_serve time, struct url_response last, uint64_t age_ms)
 {
+    const unsigned status = last.status;
     const uint64_t patience_ms = url_patience_ms(time, status);
     uint64_t ms;
 
@@ -95,6 +101,8 @@ uint64_t url_pause_ms(struct time_to_serve time, unsigned status, uint64_t age_m
         return URL_PAUSE_MAX_MS;
     if (url_status_is_served(status))
         ms = within(age_ms, LATE_PAUSE_MIN_MS, URL_PAUSE_MAX_MS);
+    else if (last.has_served)
+        ms = within(age_ms / 2, RELAPSE_PAUSE_MIN_MS, RELAPSE_PAUSE_MAX_MS);
     else if (age_ms >= patience_ms)
         ms = within((age_ms - patience_ms) / 4, LATE_PAUSE_MIN_MS, URL_PAUSE_MAX_MS);
     else

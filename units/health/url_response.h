@@ -23,9 +23,10 @@
 
 struct url_response {
     uint16_t status;
-    bool is_late;  /* It is no page, and the time to serve is over. */
-    bool is_slow;  /* It took more than URL_RESPONSE_SLOW_MS. */
-    bool is_stale; /* The leader has asked for a newer one, which is on its way. */
+    bool is_late;    /* It is no page, and the time to serve is over. */
+    bool is_slow;    /* It took more than URL_RESPONSE_SLOW_MS. */
+    bool is_stale;   /* The leader has asked for a newer one, which is on its way. */
+    bool has_served; /* This or an earlier response since the start of the copy was served. */
 };
 
 /* From the best to the worst. */
@@ -51,4 +52,4 @@ bool url_standing_holds_up(enum url_standing standing, bool is_proven);
 /* After how long a response with this status is late. */
 uint64_t url_patience_ms(struct time_to_serve time, unsigned status);
 /* The pause before the next request. The URL has given no page for 'age_ms'. */
-uint64_t url_pause_ms(struct time_to_serve time, unsigned status, uint64_t age_ms);
+uint64_t url_pause_ms(struct time_to_serve time, struct url_response last, uint64_t age_ms);

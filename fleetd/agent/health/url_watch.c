@@ -68,8 +68,9 @@ static void on_response(unsigned status, void *data)
         .is_late =
             !url_status_is_page(status) && now_ms - url->since_ms >= url_patience_ms(watch->time, status),
         .is_slow = now_ms - url->asked_ms > URL_RESPONSE_SLOW_MS,
+        .has_served = before.has_served || url_status_is_served(status),
     };
-    url->due_ms = now_ms + url_pause_ms(watch->time, status, now_ms - url->since_ms);
+    url->due_ms = now_ms + url_pause_ms(watch->time, url->response, now_ms - url->since_ms);
     if (url_status_is_page(status) && now_ms < watch->confirm_ms)
         url->due_ms = MIN(url->due_ms, watch->confirm_ms);
     else if (url_status_is_page(status) && !url_status_is_page(before.status) && url->response.is_slow)

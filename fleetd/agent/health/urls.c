@@ -211,6 +211,7 @@ void urls_fill_report(const struct agent *agent, const struct local_unit *unit, 
         part->is_late = response.is_late;
         part->is_slow = response.is_slow;
         part->is_stale = response.is_stale;
+        part->has_served = response.has_served;
         message->urls[i] = part;
     }
 }

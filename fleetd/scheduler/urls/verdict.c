@@ -43,8 +43,9 @@ static bool awaits_member(const struct scheduler *scheduler, const struct host *
     return false;
 }
 
+/* Without 'on_trial', only the URLs count that the copy has not served since its start. */
 static struct url_verdict find_worst(const struct scheduler *scheduler, const struct host *host,
-                                     const struct registry_unit *instance)
+                                     const struct registry_unit *instance, bool on_trial)
 {
     const struct registry_unit *owner = registry_port_owner(scheduler->registry, instance);
     const struct scheduler_report *report = host_report(host, owner->name);
@@ -57,6 +58,8 @@ static struct url_verdict find_worst(const struct scheduler *scheduler, const st
         struct url_response response = copy_url_response(report, i);
         enum url_standing standing;
 
+        if (response.has_served && !on_trial)
+            continue;
         if (response.is_late && awaits_member(scheduler, host, instance))
             response.is_late = false;
         standing = url_response_standing(response);
@@ -82,7 +85,7 @@ struct url_verdict urls_judge_copy(const struct scheduler *scheduler, const stru
 
     if (revision == NULL || !is_on_trial(revision, host_report(host, instance->name)))
         return verdict;
-    verdict = find_worst(scheduler, host, instance);
+    verdict = find_worst(scheduler, host, instance, true);
     verdict.holds_up = url_standing_holds_up(verdict.standing, revision->url_stage == URLS_PROVEN);
     return verdict;
 }
@@ -99,13 +102,13 @@ bool urls_avoid_copy(const struct scheduler *scheduler, const struct host *host,
 {
     const struct registry_revision *revision = find_judged_on(scheduler, host, instance);
     enum url_standing standing;
+    bool on_trial;
 
     if (revision == NULL)
         return false;
-    standing = find_worst(scheduler, host, instance).standing;
-    if (standing == URL_UNASKED)
-        return is_on_trial(revision, host_report(host, instance->name));
-    return standing != URL_PASSED;
+    on_trial = is_on_trial(revision, host_report(host, instance->name));
+    standing = find_worst(scheduler, host, instance, on_trial).standing;
+    return standing == URL_UNASKED ? on_trial : standing != URL_PASSED;
 }
 
 /* ---- healthy revisions ---- */

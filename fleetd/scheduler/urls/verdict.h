@@ -20,8 +20,8 @@ struct url_verdict urls_judge_copy(const struct scheduler *scheduler, const stru
 /* "https://shop.example.com responds with 500". The caller owns the text. */
 char *url_verdict_text(const struct url_verdict *verdict);
 
-/* Whether clients get the copy only if there is no better one. That also holds for a copy of a healthy
- * revision that warms up. */
+/* Whether clients get the copy only if there is no better one. For a copy of a healthy revision, that
+ * holds only while it warms up. A later failure may come from its load, which would then break the others. */
 bool urls_avoid_copy(const struct scheduler *scheduler, const struct host *host,
                      const struct registry_unit *instance);
 

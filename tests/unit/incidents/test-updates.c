@@ -2,6 +2,7 @@
 /* Incidents in which an update could stop too many copies, start one too many, or be misjudged. */
 #include <config.h>
 
+#include "fleetd/scheduler/scheduler.h"
 #include "tests/sim/sim-pages.h"
 #include "tests/unit/support/incident.h"
 #include "units/health/url_response.h"
@@ -123,6 +124,7 @@ static struct {
     const struct sim_page *page;       /* What the script responds instead. */
     const struct sim_host *first_host; /* The first one with the new revision. */
     bool is_warm[4];                   /* By host: it has responded before. */
+    unsigned requests;                 /* That h01 has got. */
 } site;
 
 static const struct sim_page *replace_each_page(const struct sim_host *host, const struct sim_page *page)
@@ -148,6 +150,7 @@ static const struct sim_page *replace_later_logins(const struct sim_host *host, 
 
 static const struct sim_page *replace_pages_on_h01(const struct sim_host *host, const struct sim_page *page)
 {
+    site.requests += host == HOST(1);
     return host == HOST(1) ? site.page : page;
 }
 
@@ -248,6 +251,40 @@ static void a_new_leader_waits_for_the_copies_that_serve(unsigned variant)
     assert_non_null(strstr(registry_newest_revision(unit)->content->text, SIM_PAGE "quick"));
 }
 
+static size_t count_copies_with_visitors(void)
+{
+    Fleet__ServiceRecord *record = scheduler_service(sim_leader()->scheduler, "web");
+    const size_t count = record->n_instances;
+
+    fleet__service_record__free_unpacked(record, NULL);
+    return count;
+}
+
+/* Its load would move to the other copies, and break them in turn. After a new start, it has to warm up. */
+static void an_overloaded_copy_keeps_its_visitors(unsigned variant)
+{
+    static const unsigned statuses[] = {500, 502, 503, URL_STATUS_TIMED_OUT};
+    const struct sim_page overloaded = {"overloaded", true, statuses[variant], 1, 0, 0};
+
+    sim_page_script = NULL;
+    allow_only("123");
+    publish(SITE("quick") "MaxPer=machine=1\n");
+    site.page = &overloaded;
+    site.requests = 0;
+    sim_page_script = replace_pages_on_h01;
+    for (unsigned ms = 0; ms < 3 * REST_MS; ms += 1000) {
+        pass(1000);
+        assert_int_equal(count_copies_with_visitors(), 3);
+    }
+    assert_in_range(site.requests, 15, 35);
+    restart(WEB, true);
+    pass(REST_MS);
+    assert_int_equal(count_copies_with_visitors(), 2);
+    sim_page_script = NULL;
+    pass(REST_MS);
+    assert_int_equal(count_copies_with_visitors(), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +298,7 @@ int main(void)
         INCIDENT(a_slow_first_response_does_not_hide_an_outage, 1),
         INCIDENT(a_revision_that_serves_only_in_its_first_copy_is_rolled_back, 2),
         INCIDENT(a_new_leader_waits_for_the_copies_that_serve, 1),
+        INCIDENT(an_overloaded_copy_keeps_its_visitors, 4),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

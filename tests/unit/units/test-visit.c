@@ -213,12 +213,25 @@ static void test_times(void **state)
         assert_int_equal(url_patience_ms(*rows[i].time, rows[i].status), rows[i].patience_ms);
         /* One request is made exactly at the end of that time. */
         while (age_ms < rows[i].patience_ms)
-            age_ms += url_pause_ms(*rows[i].time, rows[i].status, age_ms);
+            age_ms += url_pause_ms(*rows[i].time, (struct url_response){.status = (uint16_t)rows[i].status},
+                                   age_ms);
         assert_int_equal(age_ms, rows[i].patience_ms);
     }
-    assert_int_equal(url_pause_ms(usual, 200, 0), 30000);
-    assert_int_equal(url_pause_ms(usual, 500, TIME_TO_SERVE_MAX_MS), 30000);
-    assert_int_equal(url_pause_ms(usual, 404, TIME_TO_SERVE_MAX_MS), 30000);
+    assert_int_equal(url_pause_ms(usual, (struct url_response){.status = 200}, 0), 30000);
+    assert_int_equal(url_pause_ms(usual, (struct url_response){.status = 500}, TIME_TO_SERVE_MAX_MS), 30000);
+    assert_int_equal(url_pause_ms(usual, (struct url_response){.status = 404}, TIME_TO_SERVE_MAX_MS), 30000);
+}
+
+static void test_pauses_of_a_copy_that_has_served(void **state)
+{
+    static const struct time_to_serve usual = {.ms = 90000};
+    static const uint64_t rows[][2] = {
+        {0, 250}, {4000, 2000}, {60000, 10000}, {89000, 1000}, {3600000, 10000}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        assert_int_equal(
+            url_pause_ms(usual, (struct url_response){.status = 502, .has_served = true}, rows[i][0]),
+            rows[i][1]);
 }
 
 int main(void)
@@ -230,6 +243,7 @@ int main(void)
         cmocka_unit_test(test_responses),
         cmocka_unit_test(test_standings),
         cmocka_unit_test(test_times),
+        cmocka_unit_test(test_pauses_of_a_copy_that_has_served),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
