@@ -286,7 +286,7 @@ install_packages()
 {
     if has apt-get; then
         # Podman only recommends what it needs for registries, the names of containers, and pods.
-        [[ " $* " != *" podman "* ]] || set -- "$@" ca-certificates aardvark-dns catatonit
+        [[ " $* " != *" podman "* ]] || set -- "$@" ca-certificates aardvark-dns catatonit runc
         apt-get -q install --yes --no-remove -o DPkg::Lock::Timeout=$lock_s -o DPkg::Options::=--force-confold "$@"
     elif has dnf; then
         dnf install --assumeyes "$@"

@@ -243,6 +243,16 @@ def test_check_host_has_a_remedy_for_apparmor_and_no_new_privileges(cluster: Clu
         vm.run(["rm", "/etc/containers/containers.conf.d/runc.conf"])
 
 
+@lab_test(tier="long", deadline_s=1200)
+def test_processes_with_no_new_privileges_can_signal_each_other(cluster: Cluster) -> None:
+    vm, leader, _ = afresh(cluster)
+    program = "Exec=/busybox sh -c '/busybox sleep 999 & kill $$! && exec /busybox httpd -f -p 8080 -h /www'"
+    cluster.ctl(leader, "start", write_quadlet(leader, "web.container", f"Image={busybox_image(vm)}", "StopSignal=KILL",
+                                               "NoNewPrivileges=true", program, "[X-Fleet]", "Announce=8080"),
+                timeout=2 * DEADLINE_S)
+    wait_until(lambda: page(leader, f"{vm.ip}:8080"), DEADLINE_S, "the container to respond")
+
+
 # --- Memory -----------------------------------------------------------------------------------------------------------
 
 

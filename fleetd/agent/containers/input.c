@@ -354,10 +354,26 @@ static bool has_option(const struct unit_file *file, const char *section, const 
     return unit_file_last(file, section, name)[0] != '\0';
 }
 
+/* With no-new-privileges, crun stacks its own AppArmor profile on the container's. Podman's profile does not
+ * know that label, so the container's processes cannot signal each other. */
+static void avoid_crun(struct unit_file *file)
+{
+    _cleanup_(freep) char *locks = quadlet_last(file, "Container", "NoNewPrivileges");
+
+    if (!xfleet_is_true(locks))
+        return;
+    UNIT_OPTION_FOREACH (option, file, "Container", NULL)
+        if (str_has_suffix(option->name, "Args") && strstr(option->value, "--runtime") != NULL)
+            return;
+    add(file, "Container", "PodmanArgs", "--runtime=runc");
+}
+
 static void complete_container(struct unit_file *file, const struct input_request *request)
 {
     const struct requirements *r = request->requirements;
 
+    if (request->prefers_runc && request->translation >= TRANSLATION_STARTS)
+        avoid_crun(file);
     if (request->image != NULL)
         add(file, "Container", "Image", "%s", request->image);
     /* A timer starts its service without a preparation, perhaps after "podman image prune". */
