@@ -11,6 +11,6 @@
 /* With the commit that all these files and directories have, or else with that of the CI job. */
 json_t *statement_new(const struct strlist *paths);
 
-/* For a rollback, whose files are not those of the working directory. 'restored' is the release or revision
- * to which it returns, as the API has it, or NULL. */
+/* For a command whose files are not those of the working directory, such as a rollback. 'restored' is the
+ * release or revision to which it returns, as the API has it, or NULL. */
 json_t *statement_new_restoring(const json_t *restored);

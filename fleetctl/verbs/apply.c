@@ -45,11 +45,14 @@ static int stage_read(struct apply *apply)
     return apply_request_read(&apply->request, source, apply->args);
 }
 
-/* Before the build, during which the user may go on editing. */
+/* Before the build, during which the user may go on editing. The files of "add --now" come from fleetctl and
+ * from the command line, so no commit has them. */
 static int stage_state(struct apply *apply)
 {
     if (!apply->ctl->options.dry_run)
-        json_object_set_new(apply->request.change.more, "source", statement_new(apply->args));
+        json_object_set_new(apply->request.change.more, "source",
+                            apply->ctl->options.now ? statement_new_restoring(NULL)
+                                                    : statement_new(apply->args));
     return CTL_EXIT_DONE;
 }
 

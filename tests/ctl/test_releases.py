@@ -150,6 +150,15 @@ def test_no_commit_is_stated_that_is_not_known(b: Bench) -> None:
         assert source.get("commit") == commit and "dirty" not in source, (args, env, source)
 
 
+def test_add_now_states_no_commit(b: Bench) -> None:
+    has_checkout(b)
+    b.fake.on("GET", "/level", json={"level": 15, "newest": 15})
+    b.fake.on("POST", "/units", json={"version": 9, "units": []})
+    said = b.run("add", "--now", "publish", "co/publish", env={**NOBODY, "HOME": b.folder, "GITHUB_SHA": NEW})
+    sources = [body["source"] for body in b.posted() if "source" in body]
+    assert sources and not any("commit" in source or "dirty" in source for source in sources), (said, sources)
+
+
 def test_reading_a_checkout_runs_nothing_that_it_configures(b: Bench) -> None:
     has_checkout(b)
     b.file("mark", f"#!/bin/sh\necho ran >>{b.folder}/marks\ncat\n")
