@@ -97,6 +97,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/dashboard/site.c fleetctl/dashboard/site.h \
 	fleetctl/dashboard/upstream.c fleetctl/dashboard/upstream.h \
 	fleetctl/applications/arguments.c fleetctl/applications/arguments.h \
+	fleetctl/applications/last_error.c fleetctl/applications/last_error.h \
 	fleetctl/applications/list.c \
 	fleetctl/applications/purge.c fleetctl/applications/purge.h \
 	fleetctl/applications/report.c fleetctl/applications/report.h \

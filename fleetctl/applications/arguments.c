@@ -197,6 +197,20 @@ int applications_resolve(struct ctl *ctl, const struct strlist *args, enum appli
     return code;
 }
 
+void applications_suggest(struct ctl *ctl, const struct strlist *args, const char *purpose, const char *verb)
+{
+    for (size_t i = 0; i < args->count; i++) {
+        const char *name = args->items[i];
+        _cleanup_(freep) char *escaped = ctl_api_escape(name),
+                              *path = xasprintf("applications?name=%s", escaped);
+        _cleanup_(json_decrefp) json_t *page = NULL;
+
+        ctl_api_call(ctl->api, "GET", path, NULL, 0, &page, NULL);
+        if (ctl_api_find(json_object_get(page, "applications"), "name", name) != NULL)
+            print_error("To %s the application %s: fleetctl %s %s/", purpose, name, verb, name);
+    }
+}
+
 bool application_has(const struct ctl *ctl, const char *arg, const char *unit)
 {
     return ctl_api_flag(json_object_get(json_object_get(ctl->applications, arg), "units"), unit);

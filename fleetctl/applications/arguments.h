@@ -20,6 +20,10 @@ bool application_is_argument(const char *arg);
  * could do harm. */
 int applications_resolve(struct ctl *ctl, const struct strlist *args, enum application_use use);
 
+/* For arguments that name no unit: a person may have forgotten the slash. Prints "To PURPOSE the application
+ * shop: fleetctl VERB shop/" for each that is an application's name. */
+void applications_suggest(struct ctl *ctl, const struct strlist *args, const char *purpose, const char *verb);
+
 /* Whether one of the resolved applications has the unit. */
 bool applications_have(const struct ctl *ctl, const char *unit);
 

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/applications/arguments.h"
+#include "fleetctl/compose/application.h"
 #include "fleetctl/notices/notices.h"
 #include "fleetctl/verbs.h"
 
@@ -11,6 +12,14 @@ static char *cell_active(struct ctl *ctl, const json_t *entity)
 {
     return xasprintf("%" JSON_INTEGER_FORMAT "/%" JSON_INTEGER_FORMAT, ctl_api_number(entity, "active"),
                      ctl_api_number(entity, "wanted"));
+}
+
+/* The cluster appends a Compose project's name to the path of its file. */
+static char *cell_directory(struct ctl *ctl, const json_t *entity)
+{
+    const char *directory = ctl_api_text(entity, "directory");
+
+    return xstrndup(directory, strlen(directory) - strlen(compose_suffix_of(directory) ?: ""));
 }
 
 static char *cell_urls(struct ctl *ctl, const json_t *entity)
@@ -43,7 +52,7 @@ static const struct listing_field fields[] = {
     {"state", CELL_TEXT, .key = "state"},
     {"units", CELL_NUMBER, .key = "unitCount"},
     {"active", .compute = cell_active},
-    {"directory", CELL_TEXT, .key = "directory"},
+    {"directory", .compute = cell_directory},
     {"urls", .compute = cell_urls},
     {"reason", CELL_TEXT, .key = "reason"},
     {"id", CELL_TEXT, .key = "id"},

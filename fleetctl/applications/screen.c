@@ -19,6 +19,8 @@
 #define WIDTH_MIN 60u
 #define GAP       2u
 
+#define ERROR_LINES_MAX 3u
+
 /* How much is said. */
 struct detail {
     size_t lines;         /* For one text. */
@@ -30,7 +32,7 @@ struct detail {
 /* The first one that fits is used. */
 static const struct detail details[] = {
     {6, 8, true, SIZE_MAX}, {4, 6, true, 6},  {4, 6, false, 6}, {3, 4, false, 4},
-    {3, 3, false, 4},       {3, 2, false, 3}, {2, 1, false, 3},
+    {3, 3, false, 4},       {3, 2, false, 3}, {2, 1, false, 3}, {2, 1, false, 2},
 };
 
 struct screen {
@@ -119,13 +121,19 @@ static void add_site(struct screen *screen)
 static void add_release(struct screen *screen)
 {
     const json_t *release = json_object_get(screen->status, "release"),
-                 *good = json_object_get(screen->status, "lastGoodRelease");
+                 *good = json_object_get(screen->status, "lastGoodRelease"),
+                 *error = json_object_get(screen->status, "lastError");
     const char *reason = ctl_api_text(release, "reason");
 
     if (release != NULL)
         add_field(screen, "Release", screen_release(release), 2);
     if (reason[0] != '\0' && !streq(ctl_api_text(release, "verdict"), "done"))
         add_field(screen, "Why", xstrdup(reason), screen->detail.lines);
+    if (error != NULL) {
+        add_field(screen, "Last error", xstrdup(ctl_api_text(error, "text")),
+                  MIN(screen->detail.lines - 1, ERROR_LINES_MAX));
+        add_field(screen, "", xstrdup(ctl_api_text(error, "command")), 2);
+    }
     if (good != NULL)
         add_field(screen, "Last good", screen_release(good), MIN(screen->detail.lines - 1, 2));
 }
@@ -224,6 +232,19 @@ static void add_problems(struct screen *screen)
         add_field(screen, "", xasprintf("and %" PRIu64 " more problems (fleetctl status)", more), 1);
 }
 
+static void add_former_hosts(struct screen *screen)
+{
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+
+    JSON_FOREACH (host, json_object_get(screen->status, "formerHosts"))
+        strbuf_addf(&names, "%s%s", names.size > 0 ? ", " : "", json_string_value(host) ?: "");
+    if (names.size > 0)
+        add_field(screen, "Note",
+                  xasprintf("the exit status is 1, because old copies may still run on a lost host: %s",
+                            names.text),
+                  2);
+}
+
 static void draw(struct screen *screen)
 {
     strlist_done(&screen->lines);
@@ -233,6 +254,7 @@ static void draw(struct screen *screen)
     add_data(screen);
     add_services(screen);
     add_problems(screen);
+    add_former_hosts(screen);
     add_field(screen, "More",
               xasprintf("fleetctl status --full %s; fleetctl journal %s", screen->argument, screen->argument),
               2);

@@ -8,7 +8,8 @@
 #define SCREEN_LINES    30u /* For up to SCREEN_SERVICES. Each further service adds a line. */
 #define SCREEN_SERVICES 5u
 
-/* 'status' is an ApplicationStatus (docs/api), and may have a "survival". 'argument' names the application in
- * the printed commands. With the width SIZE_MAX, no line is wrapped or cut. The caller owns the plain text.
+/* 'status' is an ApplicationStatus (docs/api), and may have the members that status.h adds. 'argument' names
+ * the application in the printed commands. With the width SIZE_MAX, no line is wrapped or cut. The caller
+ * owns the plain text.
  */
 char *application_screen(const json_t *status, const char *argument, size_t width);

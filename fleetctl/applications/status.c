@@ -4,6 +4,7 @@
 #include "fleetctl/applications/status.h"
 
 #include "base/alloc.h"
+#include "fleetctl/applications/last_error.h"
 #include "fleetctl/plan/survival.h"
 #include "units/short_name.h"
 
@@ -19,6 +20,7 @@ json_t *application_status_read(struct ctl *ctl, const json_t *application)
         return NULL;
     if (!streq(ctl_api_text(status, "site"), "down"))
         json_object_set_new(status, "survival", survival_ask(ctl, ctl_api_text(application, "id")));
+    json_object_set_new(status, "lastError", release_last_error(ctl, json_object_get(status, "release")));
     return status;
 }
 
@@ -35,12 +37,18 @@ void application_status_add_silent(json_t *status, const json_t *units)
         JSON_FOREACH (machine, json_object_get(unit, "machines")) {
             const char *id = ctl_api_text(machine, "machineID"), *error = ctl_api_text(machine, "error");
             const json_t *known = ctl_api_find(json_object_get(status, "problems"), "machineID", id);
+            json_t *hostname = json_object_get(machine, "hostname");
 
-            if (error[0] != '\0' && !streq(ctl_api_text(known, "severity"), "error"))
-                json_array_insert_new(list_in(status, "problems"), 0,
-                                      json_pack("{s:s, s:s, s:s, s:s}", "severity", "error", "machineID", id,
-                                                "summary", ctl_api_text(machine, "hostname"), "reason",
-                                                error));
+            if (error[0] == '\0' || streq(ctl_api_text(known, "severity"), "error"))
+                continue;
+            if (streq(ctl_api_text(machine, "machineState"), "lost")) {
+                if (!ctl_api_contains(list_in(status, "formerHosts"), hostname))
+                    json_array_append(list_in(status, "formerHosts"), hostname);
+                continue;
+            }
+            json_array_insert_new(list_in(status, "problems"), 0,
+                                  json_pack("{s:s, s:s, s:s, s:s}", "severity", "error", "machineID", id,
+                                            "summary", ctl_api_text(machine, "hostname"), "reason", error));
         }
 }
 

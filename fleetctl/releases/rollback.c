@@ -136,21 +136,6 @@ static int stage_plan_applications(struct rollback *rollback)
     return CTL_EXIT_DONE;
 }
 
-/* For arguments that name no unit: a person may have forgotten the slash. */
-static void suggest_applications(struct ctl *ctl, const struct strlist *args)
-{
-    for (size_t i = 0; i < args->count; i++) {
-        _cleanup_(freep) char *escaped = ctl_api_escape(args->items[i]),
-                              *path = xasprintf("applications?name=%s", escaped);
-        _cleanup_(json_decrefp) json_t *page = NULL;
-
-        ctl_api_call(ctl->api, "GET", path, NULL, 0, &page, NULL);
-        if (ctl_api_find(json_object_get(page, "applications"), "name", args->items[i]) != NULL)
-            print_error("To undo the newest release of the application %s: fleetctl rollback %s/",
-                        args->items[i], args->items[i]);
-    }
-}
-
 static int stage_plan_units(struct rollback *rollback)
 {
     int code;
@@ -167,7 +152,7 @@ static int stage_plan_units(struct rollback *rollback)
         return CTL_EXIT_DONE;
     code = rollout_plan_rollback(rollback->ctl, &rollback->units, &rollback->unit_plan);
     if (code == CTL_EXIT_NO_UNIT)
-        suggest_applications(rollback->ctl, &rollback->unit_args);
+        applications_suggest(rollback->ctl, &rollback->unit_args, "undo the newest release of", "rollback");
     return code;
 }
 

@@ -569,6 +569,20 @@ static void print_templates(json_t *templates, const json_t *codes)
     }
 }
 
+/* 'codes' has the exit status of each unit. */
+static void suggest_applications(struct ctl *ctl, const struct strlist *args, const json_t *codes)
+{
+    _cleanup_(strlist_done) struct strlist missing = {0};
+
+    for (size_t i = 0; i < args->count; i++) {
+        _cleanup_(freep) char *name = xasprintf("%s.service", args->items[i]);
+
+        if (ctl_api_number(codes, name) == CTL_EXIT_NO_UNIT)
+            strlist_add(&missing, args->items[i]);
+    }
+    applications_suggest(ctl, &missing, "see", "status");
+}
+
 /* 'answers': as for show_unit(). 'codes' gets the exit status of each unit. Returns the worst one. */
 static int show_units(struct ctl *ctl, const struct strlist *names, bool first, json_t *answers,
                       json_t *codes)
@@ -603,6 +617,7 @@ static int show_arguments(struct ctl *ctl, const struct strlist *args, bool firs
         listing_print_json(ctl, answers);
     else
         print_templates(templates, codes);
+    suggest_applications(ctl, args, codes);
     return MAX(resolved, shown);
 }
 

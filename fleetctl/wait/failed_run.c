@@ -16,16 +16,17 @@
     500000 /* journald may read a process's last lines after systemd's message about its end. \
             */
 
-/* 'condition' is a member of POST /journals. The newest entries are in the last response. */
-static json_t *search(struct ctl *ctl, const char *unit, const char *machine_id, const char *condition,
-                      json_int_t value)
+/* Takes over 'conditions', which are members of POST /journals. The newest entries are in the last response.
+ */
+static json_t *search(struct ctl *ctl, const char *unit, const char *machine_id, json_t *conditions)
 {
     _cleanup_(freep) char *id = ctl_api_escape(machine_id),
                           *path = xasprintf("journals?past=yes%s%s", id[0] != '\0' ? "&machineID=" : "", id);
     _cleanup_(json_decrefp) json_t *entries = json_array(),
                                    *body = json_pack("{s:[s], s:s, s:i, s:I}", "units", unit, "fields", "all",
-                                                     "lines", SEARCHED_LINES, condition, value);
+                                                     "lines", SEARCHED_LINES);
 
+    json_object_update_new(body, conditions);
     for (unsigned i = 0; i < RESPONSES_MAX; i++) {
         _cleanup_(json_decrefp) json_t *reply = NULL;
 
@@ -46,10 +47,14 @@ static const char *invocation_of(const json_t *entry)
                ?: ctl_api_text(entry, "_SYSTEMD_INVOCATION_ID");
 }
 
-json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machine_id, json_int_t since_usec)
+json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machine_id, json_int_t since_usec,
+                           json_int_t until_usec)
 {
-    _cleanup_(json_decrefp) json_t *warnings = search(ctl, unit, machine_id, "priorities", 1 << LOG_WARNING),
-                                   *entries = NULL, *own = json_array();
+    _cleanup_(json_decrefp)
+        json_t *warnings = search(ctl, unit, machine_id,
+                                  json_pack("{s:i, s:o*}", "priorities", 1 << LOG_WARNING, "untilUsec",
+                                            until_usec > 0 ? json_integer(until_usec) : NULL)),
+               *entries = NULL, *own = json_array();
     const json_t *failure = NULL;
     uint64_t failed_usec = (uint64_t)since_usec;
 
@@ -60,8 +65,9 @@ json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machin
         }
     if (failure == NULL)
         return NULL;
-    entries = search(ctl, unit, ctl_api_text(failure, "_MACHINE_ID"), "untilUsec",
-                     (json_int_t)MIN(failed_usec, INT64_MAX / 2) + LATE_USEC);
+    entries =
+        search(ctl, unit, ctl_api_text(failure, "_MACHINE_ID"),
+               json_pack("{s:I}", "untilUsec", (json_int_t)MIN(failed_usec, INT64_MAX / 2) + LATE_USEC));
     JSON_FOREACH (entry, entries) {
         if (!streq(invocation_of(entry), invocation_of(failure)) &&
             (invocation_of(entry)[0] != '\0' || json_array_size(own) == 0))
@@ -71,4 +77,11 @@ json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machin
         json_array_append(own, (json_t *)entry);
     }
     return json_array_size(own) > 0 ? TAKE_PTR(own) : NULL;
+}
+
+json_t *failed_run_period(struct ctl *ctl, const char *unit, const char *machine_id, json_int_t since_usec,
+                          json_int_t until_usec)
+{
+    return search(ctl, unit, machine_id,
+                  json_pack("{s:I, s:I}", "sinceUsec", since_usec, "untilUsec", until_usec));
 }

@@ -70,7 +70,7 @@ void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *ma
                                const json_t *revision)
 {
     const json_int_t since_usec = ctl_api_number(revision, "created") * 1000;
-    _cleanup_(json_decrefp) json_t *entries = failed_run_entries(ctl, unit, machine_id, since_usec);
+    _cleanup_(json_decrefp) json_t *entries = failed_run_entries(ctl, unit, machine_id, since_usec, 0);
 
     print_heading(ctl, unit, machine_id);
     journal_view_print(entries, LINES);

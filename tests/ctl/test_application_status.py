@@ -17,7 +17,7 @@ URL: Json = {"url": "https://shop.test", "service": "shop-web", "state": "active
 SHOP: Json = {"name": "shop", "id": "1a", "directory": "/shop", "state": "running", "reason": "", "urls": [URL]}
 UNITS: Json = {"units": ["shop-web.service"], "triggered": []}
 RELEASE: Json = {"number": 3, "kind": "apply", "created": 1, "user": "uid 0 on node1", "login": "alice", "commit": "ab" * 20,
-                 "verdict": "done", "reason": ""}
+                 "verdict": "done", "reason": "", "units": [{"name": "shop-web.service", "change": "changed", "revision": 3}]}
 FAILING = problem("site-failing", "requests to shop-web.service fail", severity="warning", unit="shop-web.service")
 
 
@@ -78,6 +78,51 @@ def test_a_machine_that_does_not_respond_is_an_error(b: Bench) -> None:
     b.expect(["status", "shop/"], 1, ["× shop is up, but has 1 error\n", "Error: node1: it does not respond\n"], "")
 
 
+def test_a_lost_host_that_the_units_have_left_is_no_error(b: Bench) -> None:
+    machines = [*unit_status()["machines"], {"machineID": "b" * 32, "hostname": "node3", "machineState": "lost", "error": "lost"}]
+    has_shop(b, {}, machines=machines)
+    out = b.expect(["status", "shop/"], 1, ["● shop is up and running\n", "may still run on a lost host: node3\n"], "")[1]
+    assert "Error" not in out, out
+
+
+def has_failed_release(b: Bench, said: list[str], has_exited: bool = True) -> None:
+    """After has_shop(). Each search gets all entries."""
+    entry: Json = {"__REALTIME_TIMESTAMP": "5000000", "_MACHINE_ID": A, "_SYSTEMD_INVOCATION_ID": "new", "PRIORITY": "6"}
+    entries = [entry | {"MESSAGE": text} for text in said]
+    if has_exited:
+        entries += [entry | {"MESSAGE": "Failed with result 'exit-code'.", "_SYSTEMD_UNIT": "init.scope",
+                             "UNIT_RESULT": "exit-code", "INVOCATION_ID": "new"},
+                    entry | {"MESSAGE": "an error of the restored revision", "_SYSTEMD_INVOCATION_ID": "restored"}]
+    b.fake.on("GET", "/history/shop-web.service", json={"changed": 6000, "failed": [{"name": "shop-web.service"}]})
+    b.fake.on("POST", "/journals", json={"entries": entries})
+
+
+def test_a_failed_release_shows_its_last_error(b: Bench) -> None:
+    trace = ["Traceback (most recent call last):", "KeyError: 'COLOUR'", "  raise error", "bye"]
+    for verdict, said, has_exited, shown in (
+            ("rolled-back", trace, True, trace[1]), ("failed", trace, False, trace[1]), ("paused", ["a", "b"], True, "b"),
+            ("failed", ["a", "b"], False, None), ("failed", [], True, None), ("done", trace, True, None)):
+        has_shop(b, {"release": RELEASE | {"verdict": verdict}})
+        has_failed_release(b, said, has_exited)
+        out = b.expect(["status", "shop/"], 0, None, "")[1]
+        wanted = f" Last error: {shown}\n             fleetctl journal -S @0 -U @9 shop-web.service\n"
+        assert wanted in out if shown else "Last error" not in out, out
+
+
+def test_a_name_without_its_slash_gets_a_hint(b: Bench) -> None:
+    has_shop(b, {})
+    for name, hint in (("shop", "To see the application shop: fleetctl status shop/\n"), ("blog", "")):
+        b.fake.on("GET", f"/status/{name}.service", status=404, json={"error": {"code": 404, "message": "unit does not exist"}})
+        b.expect(["status", name], 4, "", f"Unit {name}.service does not exist.\n{hint}")
+
+
+def test_the_list_shows_the_file_of_a_compose_application(b: Bench) -> None:
+    stored = ["./compose.yaml/shop", "/srv/a.yml/shop/pr-1", "./units"]
+    b.fake.on("GET", "/applications", json={"applications": [SHOP | {"directory": path} for path in stored]})
+    b.expect(["list-applications", "--no-legend", "--fields=directory"], 0, "./compose.yaml\n/srv/a.yml\n./units\n", "")
+    assert [item["directory"] for item in json.loads(b.run("list-applications", "-o", "json")[1])] == stored
+
+
 def test_five_services_never_need_more_than_30_lines(b: Bench) -> None:
     for count in (1, 3, 6, 40):
         has_shop(b, {
@@ -86,6 +131,7 @@ def test_five_services_never_need_more_than_30_lines(b: Bench) -> None:
             "services": [service(name, reason=LONG + "\x1b[2J") for name in NAMES],
             "data": [{"service": name, "home": f"node{n}", "state": "none", "fault": LONG} for n, name in enumerate(NAMES)],
             "problems": [problem("unit-failed", f"unit{n} has failed\x1b[2J", reason=LONG) for n in range(count)]})
+        has_failed_release(b, [LONG + "\x1b[2J"])
         for columns in (80, 120):
             lines = on_terminal(b, "status", "shop/", columns=columns)[0]
             text = "\n".join(lines)

@@ -81,7 +81,9 @@ def test_one_screen_tells_of_the_site_its_release_and_its_loss(cluster: Cluster)
     project.run(APPLY, 1)
     wait_until(lambda: cluster.ctl(one, "status", "shop/"), 120, "the rollback")
     check(one, "^● shop is up, but", rf"Release: 3 \(failed, and rolled back\) by alice .* commit {third}",
-          r"Why: shop-web.service: .*(status[ =]3|COLOUR)", f"Last good: 2 by alice .* commit {second}")
+          r"Why: shop-web.service: .*(status[ =]3|COLOUR)", "Last error: no such setting: COLOUR",
+          f"Last good: 2 by alice .* commit {second}")
+    project.run(re.findall(r"fleetctl journal -S .*", project.run("fleetctl status shop/"))[0], 0, "no such setting: COLOUR")
 
     asked = cluster.others_of(home)[0]
     home.power_cut()
