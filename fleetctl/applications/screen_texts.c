@@ -65,7 +65,8 @@ static bool is_degraded_by_url(const json_t *status)
         if (ctl_api_text(service, "reason")[0] != '\0')
             return false;
     JSON_FOREACH (url, json_object_get(status, "urls"))
-        if (ctl_api_text(url, "why")[0] != '\0')
+        if (ctl_api_text(url, "why")[0] != '\0' &&
+            (!is(url, "verdict", "up") || ctl_api_text(url, "reason")[0] != '\0'))
             return true;
     return false;
 }

@@ -66,6 +66,8 @@ def test_the_first_line_says_running_only_if_nothing_is_wrong(b: Bench) -> None:
         ({"release": RELEASE | {"verdict": "rolled-back"}}, 0, "● shop is up, but its newest release has failed"),
         ({"site": "down", "state": "degraded", "reason": "db: lost", "problems": [LOST]}, 3, "× shop is down"),
         ({"state": "degraded", "reason": "db: it is stopped"}, 3, "× shop is up, but degraded: db: it is stopped"),
+        ({"state": "degraded", "reason": "db: it is stopped", "urls": [URL | {"verdict": "up", "why": "not served by node3"}]}, 3,
+         "× shop is up, but degraded: db: it is stopped"),
         ({"state": "changing"}, 3, "● shop is up, and changing"),
         ({"site": "stopped", "state": "stopped"}, 3, "○ shop is stopped")]
     for status, code, line in rows:
@@ -99,9 +101,10 @@ def has_failed_release(b: Bench, said: list[str], has_exited: bool = True) -> No
 
 def test_a_failed_release_shows_its_last_error(b: Bench) -> None:
     trace = ["Traceback (most recent call last):", "KeyError: 'COLOUR'", "  raise error", "bye"]
-    for verdict, said, has_exited, shown in (
-            ("rolled-back", trace, True, trace[1]), ("failed", trace, False, trace[1]), ("paused", ["a", "b"], True, "b"),
-            ("failed", ["a", "b"], False, None), ("failed", [], True, None), ("done", trace, True, None)):
+    rows: list[tuple[str, list[str], bool, str | None]] = [
+        ("rolled-back", trace, True, trace[1]), ("failed", trace, False, trace[1]), ("paused", ["a", "b"], True, "b"),
+        ("failed", ["a", "b"], False, None), ("failed", [], True, None), ("done", trace, True, None)]
+    for verdict, said, has_exited, shown in rows:
         has_shop(b, {"release": RELEASE | {"verdict": verdict}})
         has_failed_release(b, said, has_exited)
         out = b.expect(["status", "shop/"], 0, None, "")[1]

@@ -85,6 +85,15 @@ def test_one_screen_tells_of_the_site_its_release_and_its_loss(cluster: Cluster)
           f"Last good: 2 by alice .* commit {second}")
     project.run(re.findall(r"fleetctl journal -S .*", project.run("fleetctl status shop/"))[0], 0, "no such setting: COLOUR")
 
+    # The frozen host is neither the leader nor the one that is asked.
+    leader = cluster.leader()
+    assert leader is not None
+    silent = cluster.others_of(leader)[0]
+    silent.run("systemctl kill --kill-whom=main -s STOP fleetd.service")
+    shown = cluster.ctl(leader, "status", "shop/", check=False, timeout=90).stdout
+    silent.run("systemctl kill --kill-whom=main -s CONT fleetd.service")
+    assert f"responds with 200; not served by {silent.name}" in shown, shown
+
     asked = cluster.others_of(home)[0]
     home.power_cut()
     wait_until(lambda: cluster.ctl(asked, "status", "shop/", check=False, timeout=90).stdout, 120, "the loss of the home",

@@ -33,13 +33,14 @@ def test_apply_says_whether_the_application_survives(cluster: Cluster) -> None:
     said = apply("shop")
     [home] = [host.name for host in cluster.hosts if host.is_active("worker.service")]
     fails = f"shop does not survive the loss of {home}: worker "
-    assert said == ["shop is at release 2", fails + "has no mirror"] and not plan_holds(), said
+    others = "; it survives the loss of any other host"
+    assert said == ["shop is at release 2", fails + "has no mirror" + others] and not plan_holds(), said
 
     write("blog/blog")
     assert apply("blog")[1] == "blog survives the loss of any one host"
 
     write("shop/worker", "MirrorIntervalSec=10s", data="static")
-    assert apply("shop")[1] == fails + "does not fail over, because it has no FailoverMaxLossSec="
+    assert apply("shop")[1] == fails + "does not fail over, because it has no FailoverMaxLossSec=" + others
     write("shop/worker", "MirrorIntervalSec=10s", "FailoverMaxLossSec=2min", data="static")
     apply("shop")
     said = apply("shop")

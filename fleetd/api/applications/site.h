@@ -5,5 +5,6 @@
 #include <jansson.h>
 
 /* Judges an ApplicationStatus (docs/api) by the members "state", "reason", "stopped", "instanceCount" and
- * "probe" of its URLs, and by their "outage" with "reason" and "yieldsToProbe", which it removes. Pure. */
+ * "probe" of its URLs, and by their "outage" with "reason" and "yieldsToProbe", which it removes. The best of
+ * a probe's "tries" (url_probes.h) replaces them and its "idleHosts" (proxies.h). Pure. */
 void application_judge_site(json_t *status);

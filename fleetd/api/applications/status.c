@@ -14,6 +14,7 @@
 #include "fleetd/api/releases/record.h"
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/proxies.h"
 #include "fleetd/api/units/url_probes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -88,6 +89,7 @@ static void add_probe(const struct api_request *request, const struct registry_u
     json_t *probe = json_object();
 
     http_json_set_if_true(probe, "slow", json_is_true(json_object_get(last, "slow")));
+    json_object_set_new(probe, "idleHosts", proxies_idle_hosts(request));
     json_object_set_new(item, "probe", probe);
     probes->requests[probes->count++] =
         (struct url_request){.unit = unit, .url = url, .wait_ms = PROBE_MS, .item = probe};

@@ -134,8 +134,12 @@ static void find_candidates(const struct api_request *request, struct api_surviv
     size_t count, registered = 0;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
 
-    for (size_t i = 0; i < count && registered < 2; i++)
+    for (size_t i = 0; i < count; i++) {
         registered += machines[i]->registered;
+        work->survival.host_count +=
+            machines[i]->registered &&
+            scheduler_machine_state(api_scheduler(request), machines[i]->id) != MACHINE_LOST;
+    }
     work->has_one_machine = registered == 1;
     for (size_t i = 0; i < work->voters.count; i++)
         if (work->voters.items[i].is_up)

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "constraints/fit.h"
+#include "fleetd/http/json.h"
 #include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
@@ -113,27 +114,63 @@ static bool may_have_run(const struct registry *registry, const struct registry_
     return unit->desired == UNIT_STATE_LAUNCHED && fit_has_metadata(&facts, unit->requirements);
 }
 
+static bool is_lost_entry_host(const struct api_request *request, const struct registry_machine *machine)
+{
+    const struct registry_unit *unit;
+
+    if (!machine->registered || scheduler_machine_state(api_scheduler(request), machine->id) != MACHINE_LOST)
+        return false;
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "")
+        if (may_have_run(api_registry(request), unit, machine))
+            return true;
+    return false;
+}
+
 char *proxies_name_lost(const struct api_request *request)
 {
     size_t count, lost = 0;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
-    const struct registry_unit *unit;
     struct strbuf names = {0};
 
-    for (size_t i = 0; i < count; i++) {
-        bool had_proxy = false;
-
-        if (!machines[i]->registered ||
-            scheduler_machine_state(api_scheduler(request), machines[i]->id) != MACHINE_LOST)
-            continue;
-        REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "")
-            had_proxy |= may_have_run(api_registry(request), unit, machines[i]);
-        if (had_proxy && lost++ < LOST_NAMES_MAX)
+    for (size_t i = 0; i < count; i++)
+        if (is_lost_entry_host(request, machines[i]) && lost++ < LOST_NAMES_MAX)
             strbuf_addf(&names, "%s%s", lost > 1 ? ", " : "", machines[i]->hostname);
-    }
     if (lost > LOST_NAMES_MAX)
         strbuf_addf(&names, " and %zu more", lost - LOST_NAMES_MAX);
     return names.text;
+}
+
+static bool is_idle_entry_host(const struct api_request *request, const struct registry_machine *machine,
+                               const struct strlist *parts)
+{
+    const struct scheduler *scheduler = api_scheduler(request);
+
+    for (size_t i = 0; i < parts->count; i++) {
+        const struct scheduler_report *report = scheduler_report(scheduler, machine->id, parts->items[i]);
+
+        if (!is_to_run(request, registry_unit(api_registry(request), parts->items[i]), machine))
+            continue;
+        if (scheduler_machine_state(scheduler, machine->id) != MACHINE_READY || !copy_serves(report) ||
+            copy_has_stopped_serving(report))
+            return true;
+    }
+    return is_lost_entry_host(request, machine);
+}
+
+json_t *proxies_idle_hosts(const struct api_request *request)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+    const struct registry_unit *loader;
+    json_t *names = json_array();
+
+    REGISTRY_FOREACH (loader, api_registry(request), INDEX_PROXIES, "")
+        route_add_proxy_parts(loader, &parts);
+    for (size_t i = 0; i < count; i++)
+        if (is_idle_entry_host(request, machines[i], &parts))
+            json_array_append_new(names, http_json_text(machines[i]->hostname));
+    return names;
 }
 
 /* The machine's port with this name, if the unit is active there; or 0. */

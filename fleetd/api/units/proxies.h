@@ -11,6 +11,10 @@ void proxies_check(const struct api_request *request, struct delivery *ret);
 /* The names of the lost entry hosts, separated by commas; NULL: none is lost. The caller owns the text. */
 char *proxies_name_lost(const struct api_request *request);
 
+/* The names of the entry hosts that are lost, or on which a part of a proxy does not serve. The caller owns
+ * the array. */
+json_t *proxies_idle_hosts(const struct api_request *request);
+
 /* A running proxy. The pointers are borrowed from the registry. */
 struct proxy_port {
     const struct registry_machine *machine;

@@ -22,7 +22,9 @@ int api_urls_probe(struct api_request *request, const struct url_request *reques
                    json_t *response);
 
 /* The same for a request that only reads: neither the registry nor a machine's report changes. 'done'
- * completes the response before it is sent. */
+ * completes the response before it is sent. Each URL is requested from several proxies, also while others do
+ * not work. So an item gets only "tries": a URLProbe for each, with the "host" of its proxy. A try without a
+ * "result" was not made. */
 typedef void url_look_done(json_t *response);
 int api_urls_look(struct api_request *request, const struct url_request *requests, size_t count,
                   json_t *response, url_look_done *done);

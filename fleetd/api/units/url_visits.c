@@ -16,11 +16,19 @@
 #include "protocol/url_probe.h"
 #include "raftstore/registry/sites.h"
 
-#define OPEN_MAX 8u /* Queries at a time. A client has a quota of them for each machine. */
+#define OPEN_MAX   8u /* Queries at a time. A client has a quota of them for each machine. */
+#define LOOK_TRIES 3u /* The proxies that api_urls_look() asks about a URL. */
+/* How much longer than another proxy one may take, if the other one has served the URL, or has not. */
+#define AFTER_SUCCESS_MS 1000u
+#define AFTER_FAILURE_MS 3000u
 
 /* The registry may change meanwhile, so a probe has only names. */
 struct probe {
     struct survey *survey;
+    struct probe *first;              /* Of the tries of its URL, which follow each other. */
+    char machine_id[MACHINE_ID_SIZE]; /* Of the proxy; "": none was asked. */
+    uint64_t begun_ms;
+    uint64_t patience_ms; /* In 'first': how long a try may take, now that one has ended; 0: none has. */
     json_t *item;
     char *unit, *url;
     char *hash; /* See url_responding_hash(). */
@@ -203,6 +211,9 @@ static void take_proxy_status(struct probe *probe, unsigned status, bool is_redi
     const struct registry_unit *unit;
     const struct published_url *url = find_url(probe, &unit);
 
+    if (probe->first->patience_ms == 0)
+        probe->first->patience_ms = api_now_ms(request->api) - probe->begun_ms +
+                                    (url_status_is_served(status) ? AFTER_SUCCESS_MS : AFTER_FAILURE_MS);
     probe->proxy_status = status;
     probe->proxy_name = xstrdup(probe->asked);
     if (url == NULL) {
@@ -232,6 +243,27 @@ static void take_proxy_status(struct probe *probe, unsigned status, bool is_redi
         set_proxy_status(probe, why);
 }
 
+/* A further try begins its search behind the machine of the one before. */
+static uint64_t turn_of(const struct probe *probe)
+{
+    const struct api_request *request = probe->survey->request;
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+
+    for (size_t i = 0; i < count && probe != probe->first; i++)
+        if (streq(machines[i]->id, probe[-1].machine_id))
+            return i + 1;
+    return request->handle + probe->survey->begun;
+}
+
+static bool was_tried(const struct probe *probe, const char *machine_id)
+{
+    for (const struct probe *other = probe->first; other < probe; other++)
+        if (streq(other->machine_id, machine_id))
+            return true;
+    return false;
+}
+
 static void begin_probe(struct probe *probe)
 {
     struct api_request *request = probe->survey->request;
@@ -246,17 +278,26 @@ static void begin_probe(struct probe *probe)
         return;
     }
     /* Without its route, the URL would get the proxy's 404, or another service's response. */
-    urls_check(request, unit, url, &route);
+    if (probe->survey->done == NULL)
+        urls_check(request, unit, url, &route);
+    else
+        urls_check_route(request, unit, url, &route);
     if (route.state != DELIVERY_ACTIVE) {
         set_result(probe, route.state == DELIVERY_UNSERVED ? "failed" : "unknown", TAKE_PTR(route.reason));
         return;
     }
-    if (!url_query_to_proxy(request, unit, url, request->handle + probe->survey->begun, &query)) {
+    if (!url_query_to_proxy(request, unit, url, turn_of(probe), &query)) {
         set_result(
             probe, "skipped",
             xasprintf("no proxy has a port named %s in its Announce=", url->is_https ? "https" : "http"));
         return;
     }
+    if (was_tried(probe, query.machine->id))
+        return;
+    snprintf(probe->machine_id, sizeof probe->machine_id, "%s", query.machine->id);
+    if (probe->survey->done != NULL)
+        http_json_set_text(probe->item, "host", query.machine->hostname);
+    probe->begun_ms = api_now_ms(request->api);
     probe->proxy = xstrdup(query.unit);
     probe->hash = xstrdup(url_responding_hash(unit));
     why = send_query(probe, &query);
@@ -343,26 +384,77 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     api_request_release(request);
 }
 
+/* ---- a silent proxy beside one that has responded ---- */
+
+static uint64_t give_up_ms(const struct probe *probe)
+{
+    if (probe->ask == NULL || probe->proxy_status != URL_STATUS_NONE || probe->first->patience_ms == 0)
+        return UINT64_MAX;
+    return probe->begun_ms + probe->first->patience_ms;
+}
+
+static uint64_t due_ms(const struct api_request *request)
+{
+    const struct survey *survey = request->work;
+    uint64_t first_ms = UINT64_MAX;
+
+    for (size_t i = 0; i < survey->begun; i++)
+        first_ms = MIN(first_ms, give_up_ms(&survey->probes[i]));
+    return first_ms;
+}
+
+/* Ends one query, because that may end the request. */
+static void give_up(struct api_request *request)
+{
+    struct survey *survey = request->work;
+
+    for (size_t i = 0; i < survey->begun; i++)
+        if (give_up_ms(&survey->probes[i]) <= api_now_ms(request->api)) {
+            api_ask_cancel(survey->probes[i].ask);
+            on_reply(NULL, "it does not respond", &survey->probes[i]);
+            return;
+        }
+}
+
+/* ---- the request ---- */
+
+static json_t *add_try(json_t *item)
+{
+    json_t *try = json_object();
+
+    if (json_object_get(item, "tries") == NULL)
+        json_object_set_new(item, "tries", json_array());
+    json_array_append_new(json_object_get(item, "tries"), try);
+    return try;
+}
+
 int api_urls_look(struct api_request *request, const struct url_request *requests, size_t count,
                   json_t *response, url_look_done *done)
 {
+    const size_t tries = done != NULL ? LOOK_TRIES : 1;
     struct survey *survey =
-        api_work_new(request, sizeof *survey + count * sizeof survey->probes[0], survey_free);
+        api_work_new(request, sizeof *survey + count * tries * sizeof survey->probes[0], survey_free);
 
     assert(count <= URL_REQUESTS_MAX);
     survey->request = request;
     survey->response = response;
     survey->done = done;
     survey->end_ms = api_now_ms(request->api) + URL_PROBE_MAX_MS;
-    survey->count = count;
-    for (size_t i = 0; i < count; i++)
+    survey->count = count * tries;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct url_request *wanted = &requests[i / tries];
+
         survey->probes[i] = (struct probe){
             .survey = survey,
-            .item = requests[i].item,
-            .unit = xstrdup(requests[i].unit->name),
-            .url = published_url_text(requests[i].url),
-            .wait_ms = url_visit_wait_ms(requests[i].wait_ms),
+            .first = &survey->probes[i - i % tries],
+            .item = done != NULL ? add_try(wanted->item) : wanted->item,
+            .unit = xstrdup(wanted->unit->name),
+            .url = published_url_text(wanted->url),
+            .wait_ms = url_visit_wait_ms(wanted->wait_ms),
         };
+    }
+    if (tries > 1 && count > 0)
+        api_request_enlist(request, API_SLEEPERS, due_ms, give_up);
     return advance(survey);
 }
 

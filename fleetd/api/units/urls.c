@@ -52,15 +52,28 @@ static void check_route(const struct api_request *request, const struct publishe
                                   : "not in the route table yet; another service may still have it"));
 }
 
-void urls_check(const struct api_request *request, const struct registry_unit *unit,
-                const struct published_url *url, struct delivery *ret)
+static void check_service(const struct api_request *request, const struct registry_unit *unit,
+                          const struct published_url *url, struct delivery *ret)
 {
     _cleanup_(freep) char *service = service_name_of(unit->name) ?: xstrdup("");
     Fleet__ServiceRecord *record = scheduler_service(api_scheduler(request), service);
 
-    proxies_check(request, ret);
     check_route(request, url, service, record, ret);
     fleet__service_record__free_unpacked(record, NULL);
+}
+
+void urls_check(const struct api_request *request, const struct registry_unit *unit,
+                const struct published_url *url, struct delivery *ret)
+{
+    proxies_check(request, ret);
+    check_service(request, unit, url, ret);
+}
+
+void urls_check_route(const struct api_request *request, const struct registry_unit *unit,
+                      const struct published_url *url, struct delivery *ret)
+{
+    delivery_note(ret, DELIVERY_ACTIVE, NULL);
+    check_service(request, unit, url, ret);
 }
 
 static void set_certificate(json_t *json, struct api *api, const struct published_url *url)

@@ -8,8 +8,9 @@
 #include "base/utf8.h"
 #include "raftstore/registry/move/moves.h"
 
-#define REASON_MAX 400u /* Bytes. */
-#define NAMED_MAX  3u   /* Losses in the summary. */
+#define REASON_MAX    400u /* Bytes. */
+#define EXPLAINED_MAX 3u   /* Losses whose reason is in the summary. */
+#define NAMED_MAX     20u  /* Losses whose host is. */
 
 const char *survival_verdict_to_string(enum survival_verdict verdict)
 {
@@ -147,6 +148,9 @@ static struct hindrance find_hindrance(struct survival *survival, const struct s
     NAME_MAP_FOREACH (struct site_service, service, &survival->site->services)
         if (service->has_lease && !trial->keeps_majority)
             note(&first, SURVIVAL_MAJORITY, name_map_name(service), "stops");
+    /* This holds for each site, so it must not hide what is wrong with this one. */
+    if (first.cause == SURVIVAL_CAUSE_COUNT && survival->doubt == NULL && !trial->keeps_majority)
+        note(&first, SURVIVAL_MAJORITY, "", NULL);
     return first;
 }
 
@@ -162,6 +166,8 @@ static char *describe(const struct survival *survival, const struct hindrance *h
             return xasprintf("%s does not fail over", title);
         return xasprintf("%s does not fail over, because %s", title, hindrance->detail);
     case SURVIVAL_MAJORITY:
+        if (hindrance->detail == NULL)
+            return xstrdup("the other hosts are no majority");
         return xasprintf("the other hosts are no majority, so %s %s", title, hindrance->detail);
     case SURVIVAL_BRAKE: return xasprintf("the mass-failure brake keeps %s from moving", title);
     case SURVIVAL_ONLY_COPY: return xasprintf("%s runs only there", title);
@@ -204,11 +210,17 @@ enum survival_verdict survival_verdict(const struct survival *survival)
 
 static void add_losses(const struct survival *survival, struct strbuf *text)
 {
-    for (size_t i = 0; i < survival->loss_count && i < NAMED_MAX; i++)
+    for (size_t i = 0; i < survival->loss_count && i < EXPLAINED_MAX; i++)
         strbuf_addf(text, "%s of %s: %s", i == 0 ? " does not survive the loss" : "; nor",
                     survival->losses[i].hostname, survival->losses[i].reason);
+    for (size_t i = EXPLAINED_MAX; i < survival->loss_count && i < NAMED_MAX; i++)
+        strbuf_addf(text, "%s %s", i == EXPLAINED_MAX ? "; nor of" : ",", survival->losses[i].hostname);
     if (survival->loss_count > NAMED_MAX)
-        strbuf_addf(text, "; nor of %zu more (fleetctl plan --lose-any)", survival->loss_count - NAMED_MAX);
+        strbuf_addf(text, " and %zu more", survival->loss_count - NAMED_MAX);
+    if (survival->loss_count > EXPLAINED_MAX)
+        strbuf_add(text, " (fleetctl plan --lose-any)");
+    if (survival->doubt == NULL && survival->host_count > survival->loss_count)
+        strbuf_add(text, "; it survives the loss of any other host");
 }
 
 static void add_failover(const struct survival *survival, struct strbuf *text)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether a site (site_parts.h) survives the loss of any one machine: each of its services then runs
- * somewhere without the help of a person, perhaps after a move or a failover. It judges the outcomes of the
- * same scenarios as "plan --lose-any". Pure. */
+ * somewhere without the help of a person, perhaps after a move or a failover, and the cluster keeps its
+ * majority. It judges the outcomes of the same scenarios as "plan --lose-any". Pure. */
 #pragma once
 
 #include "fleetd/scheduler/scenarios/outcome.h"
@@ -48,6 +48,7 @@ struct fatal_loss {
 struct survival {
     const struct site_parts *site; /* Borrowed. */
     bool omits_details;            /* No reason quotes the rules of a unit. */
+    size_t host_count;             /* The machines that are not lost. */
     struct fatal_loss *losses;
     size_t loss_count, loss_capacity;
     char *doubt;      /* Why "survives" cannot be said; NULL: it can. */

@@ -15,6 +15,8 @@
 
 #define URL(state, instances, more) "{'state':'" state "','instanceCount':" #instances more "}"
 #define OUTAGE(yields)              ",'outage':{'reason':'an outage','yieldsToProbe':" #yields "}"
+#define TRIES(idle, tries)          ",'probe':{'idleHosts':[" idle "],'tries':[" tries ",{}]}"
+#define TRY(host, result, status)   "{'host':'" host "','result':'" result "','reason':'','status':" #status "}"
 #define UP                          URL("active", 1, "")
 #define DOWN                        URL("unserved", 0, "")
 #define STOPPED                     URL("unserved", 0, ",'stopped':true")
@@ -39,6 +41,15 @@ static void test_verdicts(void **state)
         {URL("active", 1, OUTAGE(true) ",'probe':{'result':'served'}"), "up", NULL},
         {URL("active", 1, OUTAGE(false) ",'probe':{'result':'served'}"), "down", "an outage"},
         {URL("active", 1, OUTAGE(false) ",'probe':{'result':'open'}"), "down", "an outage"},
+        {URL("pending", 1, ",'reason':'it starts'" TRIES("'c'", TRY("a", "served", 200))), "up",
+         "not served by c; it starts"},
+        {URL("active", 1, TRIES("'c'", TRY("b", "unknown", 0) "," TRY("a", "served", 200))), "up",
+         "not served by b, c"},
+        {URL("active", 1, TRIES("'a'", TRY("b", "failed", 502) "," TRY("a", "served", 404))), "up",
+         "not served by b"},
+        {URL("active", 1, TRIES("", TRY("b", "unknown", 0) "," TRY("a", "failed", 500))), "down", NULL},
+        {URL("pending", 1, TRIES("", TRY("a", "served", 404))), "unknown", NULL},
+        {URL("pending", 1, OUTAGE(true) TRIES("", TRY("a", "failed", 500))), "down", "an outage"},
         {STOPPED, "stopped", NULL},
         {UP "," DOWN, "partly-down", NULL},
         {UP "," STOPPED, "partly-down", NULL},

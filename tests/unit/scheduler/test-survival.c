@@ -32,6 +32,7 @@ static const struct row {
     struct prospect prospects[2];
     const char *down;   /* The unit of an outage. */
     const char *leased; /* A service with a lease. */
+    size_t host_count;
     const char *absent; /* A service without a machine. */
     const char *failed; /* A replica that does not serve. The other one does. */
     bool omits_details, loses_majority, brakes, is_only_host;
@@ -48,6 +49,11 @@ static const struct row {
      .prospects = {{FAILS_OVER(WORKER, 2000)}, {FAILS_OVER(DB, 12001)}}},
     {"a failover of unknown cost", HOLDS "; a failover of db loses its latest writes",
      .prospects = {{FAILS_OVER(DB, MOVE_LOSS_UNKNOWN)}, {FAILS_OVER(WORKER, 2000)}}},
+    {"other hosts may be lost", FAILS "db has no mirror; it survives the loss of any other host",
+     .prospects = {{STAYS(DB, DB)}}, .host_count = 2},
+    {"unless there are none", FAILS "db has no mirror", .prospects = {{STAYS(DB, DB)}}, .host_count = 1},
+    {"or there is a doubt", FAILS "db has no mirror", .prospects = {{STAYS(DB, DB)}}, .host_count = 2,
+     .absent = WEB},
     {"replicated data", HOLDS, .prospects = {{.unit = DB, .kind = PROSPECT_REPLICATED, .data_unit = DB}}},
     {"no capacity", FAILS "no other host has the capacity for web",
      .prospects = {{UNPLACED(WEB, OBSTACLE_ROOM)}}},
@@ -59,9 +65,9 @@ static const struct row {
      .omits_details = true},
     {"but not for data", FAILS "api@1 has no mirror", .prospects = {{STAYS(REPLICA, REPLICA)}}},
     {"the only proxy", FAILS PROXY " runs only there", .down = PROXY},
-    {"without a majority, what runs elsewhere runs on", HOLDS, .prospects = {{MOVES(REPLICA)}},
-     .loses_majority = true},
-    {"but nothing moves", FAILS "the other hosts are no majority, so web cannot move",
+    {"the end of the majority counts for each site", FAILS "the other hosts are no majority",
+     .prospects = {{MOVES(REPLICA)}}, .loses_majority = true},
+    {"nothing moves then", FAILS "the other hosts are no majority, so web cannot move",
      .prospects = {{MOVES(WEB)}}, .loses_majority = true},
     {"and a lease ends", FAILS "the other hosts are no majority, so db stops", .leased = DB,
      .loses_majority = true},
@@ -118,6 +124,7 @@ static void check(const struct row *row, const char *const *hosts, const char *w
 
     survival_init(&survival, &site);
     survival.omits_details = row->omits_details;
+    survival.host_count = row->host_count;
     for (; *hosts != NULL; hosts++)
         survival_add_trial(&survival, &(struct survival_trial){"id", *hosts, &outcome, !row->loses_majority,
                                                                row->is_only_host});
@@ -133,16 +140,16 @@ static void a_row_has_its_summary(void **state)
     check(row, (const char *[]){"node2", NULL}, row->summary);
 }
 
-static void the_summary_names_three_losses(void **state)
+static void the_summary_names_each_loss(void **state)
 {
     check(&(struct row){.prospects = {{STAYS(DB, DB)}}}, (const char *[]){"node2", "b", "c", "d", "e", NULL},
-          FAILS "db has no mirror; nor of b: db has no mirror; nor of c: db has no mirror; nor of 2 more "
+          FAILS "db has no mirror; nor of b: db has no mirror; nor of c: db has no mirror; nor of d, e "
                 "(fleetctl plan --lose-any)");
 }
 
 int main(void)
 {
-    struct CMUnitTest tests[ARRAY_SIZE(rows) + 1] = {cmocka_unit_test(the_summary_names_three_losses)};
+    struct CMUnitTest tests[ARRAY_SIZE(rows) + 1] = {cmocka_unit_test(the_summary_names_each_loss)};
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         tests[i + 1] = (struct CMUnitTest){
