@@ -38,6 +38,12 @@ static int prepare_ahead(struct worker *worker, const Fleet__Share *piece, struc
     return r;
 }
 
+static void need_addresses(struct worker *worker, Fleet__ShareUnit *const *units, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        names_need(worker->names, units[i]->needed_hosts, units[i]->n_needed_hosts);
+}
+
 /* Gives the whole share to the agent in one call, because its units belong together. */
 static int carry_out_share(struct worker *worker, const struct share_buffer *share)
 {
@@ -67,6 +73,10 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
     data_uses_record(worker->loop, worker->config->files_directory, wanted, wanted_count);
     if (!worker->config->systemd_user)
         disks_want(usage_disks(worker->usage), wanted, wanted_count, removed, removed_count, complete);
+    for (size_t i = 0; i < share->count; i++) {
+        need_addresses(worker, share->pieces[i]->units, share->pieces[i]->n_units);
+        need_addresses(worker, share->pieces[i]->prepare, share->pieces[i]->n_prepare);
+    }
     if (r >= 0)
         r = agent_want(worker->agent, wanted, wanted_count, removed, removed_count, complete, &err);
     for (size_t i = 0; i < share->count && r >= 0; i++)

@@ -19,6 +19,7 @@ FAULTS = {
     "early-check": ("queue", "starts", ""),
     "external-volume": ("db", "state", ""),
     "finished-service": ("", "command", ""),
+    "first-datagram": ("app", "reach", "stats:8125/udp"),
     "optional-password": ("web", "state", ""),
     "postgres-18": ("db", "state", ""),
     "slow-import": ("db", "content", "/data"),

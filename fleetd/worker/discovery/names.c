@@ -20,7 +20,8 @@
 #include "protocol/watch.h"
 
 /* Existing names that stay watched although no client watches them: the DNS server may be restarting. A
- * missing name is forgotten with its last client, which fleet-dns does after KNOWN_NAMES_KEEP_MISSING. */
+ * missing name is forgotten with its last client, which fleet-dns does after KNOWN_NAMES_KEEP_MISSING. A
+ * needed one stays, because its service may come later. */
 #define NAMES_KEPT_MAX 1024u
 
 /* Each role can always have this many watches. The rest of SERVICES_WATCHED_MAX is for all roles together. */
@@ -44,6 +45,7 @@ struct name {
     bool exists;
     uint64_t answered; /* The number of the latest request that got the record. */
     bool held;         /* No client has got the record yet: it waits for fleet-forward. */
+    bool is_needed;    /* It is an address that a container of this host got without a lookup. */
     struct name_watch *watches;
     struct name *prev, *next; /* In the list of names that no client watches, the longest first. */
     UT_hash_handle hh;
@@ -217,7 +219,7 @@ static void unwatch(struct names *names, struct name_watch **watches, struct nam
         return;
     DL_APPEND(names->unused, name);
     names->unused_count++;
-    if (!name->exists)
+    if (!name->exists && !name->is_needed)
         drop(names, name, removed);
 }
 
@@ -348,13 +350,23 @@ static void note_forwarded(struct names *names, const char *address)
         tell_clients(names, name);
 }
 
+/* Sends fleet-forward the record if it is to serve an address that it does not watch yet. Returns whether
+ * that is so. */
+static bool offer(const struct names *names, const struct name *name)
+{
+    const char *address = name->is_needed && name->exists ? name->name : name->address;
+
+    if (address == NULL || names->forwarder == NULL || is_forwarded(names, address))
+        return false;
+    send_record(names, name, names->forwarder);
+    return true;
+}
+
 static void begin_forwarding(struct names *names, struct names_client *client)
 {
-    struct name *name, *next;
-
     names->forwarder = client;
-    HASH_ITER (by_address, names->addresses, name, next)
-        send_record(names, name, client);
+    for (const struct name *name = names->all; name != NULL; name = name->hh.next)
+        offer(names, name);
     send_lost(names);
 }
 
@@ -409,6 +421,29 @@ static void on_closed(struct names_client *client, void *data)
     if (removed.count > 0)
         tell_leader(names, &(struct strlist){0}, &removed);
     strlist_done(&removed);
+}
+
+void names_need(struct names *names, char *const *hosts, size_t count)
+{
+    _cleanup_(strlist_done) struct strlist added = {0}, removed = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        const char *colon = strchr(hosts[i], ':');
+        struct name *name;
+
+        if (colon == NULL || !watch_name_is_valid(colon + 1))
+            continue;
+        HASH_FIND_STR(names->all, colon + 1, name);
+        if (name == NULL && HASH_COUNT(names->all) >= SERVICES_WATCHED_MAX)
+            continue;
+        names->used = true;
+        name = name_get(names, colon + 1, &added, &removed);
+        name->is_needed = true;
+        offer(names, name);
+    }
+    drop_unused(names, NAMES_KEPT_MAX, &removed);
+    if (added.count + removed.count > 0)
+        tell_leader(names, &added, &removed);
 }
 
 /* ---- records ---- */
@@ -512,15 +547,13 @@ void names_received(struct names *names, const Fleet__ServiceRecords *message)
         HASH_FIND_STR(names->all, message->records[i]->name, name);
         if (name == NULL)
             continue;
-        if (name->watches == NULL && !message->records[i]->exists) {
+        if (name->watches == NULL && !name->is_needed && !message->records[i]->exists) {
             drop(names, name, &removed);
             continue;
         }
         is_first = name->told.record.size == 0;
         keep_record(names, name, message->records[i]);
-        is_new = name->address != NULL && names->forwarder != NULL && !is_forwarded(names, name->address);
-        if (is_new)
-            send_record(names, name, names->forwarder);
+        is_new = offer(names, name) && name->address != NULL;
         if (is_new && (is_first || name->held))
             hold(names, name);
         else

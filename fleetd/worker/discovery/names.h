@@ -14,5 +14,9 @@ struct names *names_new(struct worker *worker); /* Opens the socket. */
 void names_session_opened(struct names *names);
 void names_received(struct names *names, const Fleet__ServiceRecords *message);
 
+/* Has fleet-forward serve the addresses of these "NAME:ADDRESS" before their first packet, which the kernel
+ * would drop. A container has them in its /etc/hosts, so no lookup does that. */
+void names_need(struct names *names, char *const *hosts, size_t count);
+
 /* 'done' may come from inside this call. */
 void names_close(struct names *names, void (*done)(void *data), void *data);

@@ -20,6 +20,7 @@
 struct names_client {
     void *data;
     size_t message_count;
+    bool is_forwarder;
 };
 
 static const struct names_socket_callbacks *callbacks;
@@ -51,7 +52,7 @@ void names_socket_send(struct names_socket *socket, const uint8_t *bytes, size_t
 
 enum names_role names_client_role(const struct names_client *client)
 {
-    return NAMES_ROLE_DNS;
+    return client->is_forwarder ? NAMES_ROLE_FORWARDER : NAMES_ROLE_DNS;
 }
 
 void **names_client_data(struct names_client *client)
@@ -184,11 +185,63 @@ static void test_a_silent_leader_stays_out_of_the_records_when_fleetd_stops(void
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static void test_the_forwarder_gets_a_containers_addresses_without_a_lookup(void **state)
+{
+    char *hosts[] = {"db.fleet.internal:10.96.0.5", "db:10.96.0.5", "later:10.96.0.6", "bad",
+                     "bad:no address"};
+    const struct config config = {.systemd_user = true};
+    Fleet__WatchServices hello = FLEET__WATCH_SERVICES__INIT, watch = FLEET__WATCH_SERVICES__INIT;
+    struct names_client forwarder = {.is_forwarder = true};
+    uv_loop_t loop;
+    struct worker worker = {
+        .config = &config, .directory = "/nowhere", .loop = &loop, .uplink = (struct uplink *)&forwarder};
+    struct names *names;
+
+    uv_loop_init(&loop);
+    names = names_new(&worker);
+    names_need(names, hosts, ARRAY_SIZE(hosts));
+    assert_int_equal(at_leader.count, 2);
+    strlist_done(&at_leader);
+    names_session_opened(names);
+    assert_int_equal(at_leader.count, 2);
+
+    /* After a boot, the records may come before fleet-forward. It gets one, and the lost machines. */
+    leader_tells(names, "10.96.0.5", true);
+    leader_tells(names, "10.96.0.6", false);
+    hello.forwards = true;
+    callbacks->on_message(&forwarder, &hello, names);
+    assert_int_equal(forwarder.message_count, 2);
+    leader_tells(names, "10.96.0.6", true);
+    assert_int_equal(forwarder.message_count, 3);
+
+    /* A service that is destroyed and applied again. Each change comes once. */
+    watch.added = watch.removed = (char *[]){"10.96.0.5"};
+    watch.n_added = 1;
+    callbacks->on_message(&forwarder, &watch, names);
+    forwarder.message_count = 0;
+    names_need(names, hosts, 2);
+    leader_tells(names, "10.96.0.5", true);
+    leader_tells(names, "10.96.0.5", false);
+    assert_int_equal(forwarder.message_count, 2);
+    watch.n_added = 0;
+    watch.n_removed = 1;
+    callbacks->on_message(&forwarder, &watch, names);
+    leader_tells(names, "10.96.0.5", true);
+    assert_int_equal(forwarder.message_count, 3);
+
+    callbacks->on_closed(&forwarder, names);
+    strlist_done(&at_leader);
+    names_close(names, on_closed, NULL);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_existing_names_outlive_their_clients),
         cmocka_unit_test(test_a_silent_leader_stays_out_of_the_records_when_fleetd_stops),
+        cmocka_unit_test(test_the_forwarder_gets_a_containers_addresses_without_a_lookup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
