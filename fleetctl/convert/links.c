@@ -549,7 +549,7 @@ static enum rank rank_of(const struct draft *d, const struct draft *other)
         return RANK_DEPENDENCY;
     if (mentions(d, other) || fleet_keys_need(d, other))
         return RANK_MENTIONED;
-    return name_set_count(&other->ports) > 0 || other->is_server ? RANK_WITH_PORTS : RANK_REST;
+    return name_set_count(&other->ports) > 0 ? RANK_WITH_PORTS : RANK_REST;
 }
 
 /* One warning stands for all services that are unlikely to be servers. */

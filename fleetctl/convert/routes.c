@@ -128,8 +128,8 @@ static void read_option(struct project *p, const char *text)
             "expected a service of the Compose file and its URL, as in --publish=web=https://example.com");
 }
 
-/* The port of the service's other routes, or else its only one, or else that of a well-known image. */
-static const char *default_port(const struct draft *d)
+/* Files that worked with earlier versions rely on this table. Add no image: the file can name its port. */
+static const char *guess_port(struct draft *d, struct position at)
 {
     static const struct {
         const char *images, *port;
@@ -149,6 +149,22 @@ static const char *default_port(const struct draft *d)
         {"ollama", "11434"},
         {"elasticsearch opensearch", "9200"}};
 
+    for (size_t i = 0; i < ARRAY_SIZE(sites); i++) {
+        if (!matches_any(draft_image_name(d), sites[i].images))
+            continue;
+        draft_note(d, NOTE_REMARK, at, "the URL of %s leads to port %s, a guess from its image's name: %s",
+                   d->node->key, sites[i].port,
+                   name_set_count(&d->ports) == 0 ? "name the port in expose" : "name the port with the URL");
+        return sites[i].port;
+    }
+    return NULL;
+}
+
+/* For a route without a port: that of the service's other routes, or else its only one. */
+static const char *default_port(struct draft *d, struct position at)
+{
+    const char *guess;
+
     NAME_MAP_FOREACH (struct route, route, &d->routes)
         if (route->port != NULL && route->is_option)
             return route->port;
@@ -157,9 +173,9 @@ static const char *default_port(const struct draft *d)
     NAME_MAP_FOREACH (struct route, route, &d->routes)
         if (route->port != NULL)
             return route->port;
-    for (size_t i = 0; i < ARRAY_SIZE(sites); i++)
-        if (matches_any(draft_image_name(d), sites[i].images))
-            return sites[i].port;
+    guess = guess_port(d, at);
+    if (guess != NULL)
+        return guess;
     if (name_set_count(&d->ports) == 0 && variable_of(d, "PORT")[0] != '\0')
         return variable_of(d, "PORT");
     return name_set_has(&d->ports, "80") ? "80" : NULL;
@@ -168,10 +184,13 @@ static const char *default_port(const struct draft *d)
 /* The first route's port becomes the first announced one, so that it needs no name. */
 static void settle_ports(struct draft *d)
 {
-    const char *usual = project_keep(d->project, xstrdup(default_port(d) ?: ""));
+    const char *usual = NULL;
     struct name_set ports = {0};
     unsigned number;
 
+    NAME_MAP_FOREACH (struct route, route, &d->routes)
+        if (usual == NULL && route->redirect == NULL && route->port == NULL)
+            usual = project_text(d->project, "%s", default_port(d, route->at) ?: "");
     NAME_MAP_FOREACH (struct route, route, &d->routes) {
         if (route->redirect != NULL)
             continue;

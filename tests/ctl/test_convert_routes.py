@@ -209,6 +209,18 @@ def test_convert_publishes_by_option(b: Bench) -> None:
     assert "\nPublish" not in convert(b, text, code=1, options=["--publish=web=https://b.test"])[0]["shop-web.container"]
 
 
+def test_convert_names_a_port_that_it_guesses(b: Bench) -> None:
+    cases: list[tuple[Service, int, str]] = [
+        (traefik(HOST), 3000, "name the port in expose"),
+        (traefik(HOST, expose=[22, 3000]), 3000, "name the port with the URL"),
+        (traefik(HOST, expose=[81]), 81, ""),
+        (traefik(*SITE), 8080, "")]
+    for web, port, remedy in cases:
+        files, output = convert(b, json.dumps({"services": {"web": {"image": "gitea/gitea", **web}}}))
+        has(files["shop-web.container"], f"Announce={port}")
+        assert re.findall("port 3000, a guess from its image's name: (.*)", output) == ([remedy] if remedy else []), output
+
+
 def test_convert_takes_the_port_from_the_dockerfile(b: Bench) -> None:
     stages = "FROM x AS base\nexpose \\\n# 80\n 81/tcp\nFROM --platform=a y AS dev\r\nEXPOSE 82\r\nFROM base\nRUN \\\n expose 83"
     for build, port in (("app", 81), ({"context": "app", "target": "dev"}, 82), ({"dockerfile": "app/Dockerfile"}, 81),
