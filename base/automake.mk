@@ -27,6 +27,7 @@ base_libbase_a_SOURCES = \
 	base/parse.c base/parse.h \
 	base/pattern.c base/pattern.h \
 	base/podman_generator.c base/podman_generator.h \
+	base/podman_runtime.c base/podman_runtime.h \
 	base/size.c base/size.h \
 	base/shared_texts.c base/shared_texts.h \
 	base/str.c base/str.h \

@@ -101,10 +101,11 @@ static json_t *check_container(const struct host_facts *f)
                        "machine; to keep containers away from this host, uninstall Podman",
                        "no container starts on this host: %.400s", f->trial.error);
     case TRIAL_CANNOT_SIGNAL:
-        return WARNING("install runc, and set runtime = \"runc\" under [engine] in "
-                       "/etc/containers/containers.conf; AppArmor 4's profile of crun is the usual cause",
-                       "with no-new-privileges, the processes of a container cannot signal each other, so "
-                       "programs such as PostgreSQL fail");
+        return WARNING(
+            "install runc, which fleet then uses for such containers if AppArmor has a profile for "
+            "crun; otherwise check the profiles in /etc/containers/containers.conf",
+            "with no-new-privileges, the processes of a container cannot signal each other, so "
+            "programs such as PostgreSQL fail");
     default: return UNCHECKED(AS_ROOT, "no container was started");
     }
 }

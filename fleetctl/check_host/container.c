@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/libexec.h"
+#include "base/podman_runtime.h"
 #include "fleetctl/program.h"
 #include "protocol/container_trial.h"
 
@@ -47,16 +48,25 @@ static char *last_line(struct strbuf *output)
  * forwarding, and SELinux would want a label on the root directory. */
 static struct container_trial run_in(const char *root)
 {
-    _cleanup_(freep) char *mount = xasprintf("--volume=%s/fleet-health:/trial:ro", libexec_directory());
     _cleanup_(strbuf_done) struct strbuf output = {0}, ignored = {0};
     const char *name = basename(root);
-    const int r =
-        run_podman((const char *const[]){"podman", "--events-backend=none", "run", "--rm", "--name", name,
-                                         "--network=none", "--log-driver=none",
-                                         "--security-opt=no-new-privileges", "--security-opt=label=disable",
-                                         mount, "--rootfs", root, "/trial", CONTAINER_TRIAL_VERB, NULL},
-                   &output);
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    int r;
 
+    strlist_add_split(&argv,
+                      "podman --events-backend=none run --rm --network=none --log-driver=none "
+                      "--security-opt=no-new-privileges --security-opt=label=disable",
+                      ' ');
+    if (podman_prefers_runc())
+        strlist_add(&argv, PODMAN_RUNC_FLAG);
+    strlist_take(&argv, xasprintf("--name=%s", name));
+    strlist_take(&argv, xasprintf("--volume=%s/fleet-health:/trial:ro", libexec_directory()));
+    strlist_add(&argv, "--rootfs");
+    strlist_add(&argv, root);
+    strlist_add(&argv, "/trial");
+    strlist_add(&argv, CONTAINER_TRIAL_VERB);
+    strlist_take(&argv, NULL);
+    r = run_podman((const char *const *)argv.items, &output);
     if (r == 0)
         return (struct container_trial){.result = TRIAL_WORKS};
     run_podman((const char *const[]){"podman", "rm", "--force", "--ignore", "--time=0", name, NULL},

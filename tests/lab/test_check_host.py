@@ -6,7 +6,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from containers import Image, give_podman, podman, write_quadlet
+import debs
+from containers import Image, give_podman, inside, podman, write_quadlet
 from fleet import Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
 from testing import NotHere, lab_test
@@ -218,3 +219,27 @@ def test_one_real_container_is_started(cluster: Cluster) -> None:
     host.write("/etc/containers/containers.conf.d/own.conf", '[containers]\ndefault_sysctls = ["kernel.shmmax=none"]\n')
     assert "no container starts on this host: Error: " in (text := said()) and "shmmax" in text, text
     assert left() == before
+
+
+@lab_test(tier="long", hosts=1, deadline_s=300)
+def test_the_trial_and_a_unit_both_avoid_crun_under_apparmor(cluster: Cluster) -> None:
+    """The lab's hosts have only the files of AppArmor. test_vms.py has the real profiles."""
+    def runtimes() -> list[str]:
+        return podman(host, "inspect", "--format={{.OCIRuntime}}", "systemd-locked", "systemd-plain").split()
+
+    [host] = cluster.hosts
+    debs.install(host, "runc")
+    image = give_podman(cluster).push("web:1", Image("here"))
+    host.run(["sh", "-ec", "mount -t tmpfs none /sys/module; mkdir -p /sys/module/apparmor/parameters /etc/apparmor.d; "
+              "echo Y >/sys/module/apparmor/parameters/enabled; touch /etc/apparmor.d/crun"])
+    cluster.ctl(host, "start", write_quadlet(host, "locked.container", f"Image={image}", "NoNewPrivileges=true"),
+                write_quadlet(host, "plain.container", f"Image={image}"), timeout=120)
+    assert runtimes() == ["runc", "crun"]
+    assert inside(host, "locked", "grep NoNewPrivs /proc/1/status").split() == ["NoNewPrivs:", "1"]
+    cluster.ctl(host, "stop", "locked", "plain", timeout=120)
+    assert podman(host, "ps", "--all", "--quiet") == ""
+
+    host.write("/etc/containers/containers.conf.d/own.conf", '[engine.runtimes]\ncrun = ["/bin/false"]\n')
+    expect(host, container="ok")
+    host.run(["rm", "/etc/apparmor.d/crun"])
+    expect(host, container="warning")

@@ -205,7 +205,6 @@ def test_check_host_before_the_join(lab: Lab) -> None:
     install_package([vm], lab.build)
     found = findings(vm)
     assert found.pop("clock") == "warning"  # The lab has no time server.
-    assert found.pop("container") == "warning"  # AppArmor's profile of crun.
     assert found.keys() <= {"member", "cluster-port", "machine-id", "announced-ports", "names"}, found
     assert set(found.values()) == {"unchecked"}, found
 
@@ -221,7 +220,7 @@ def test_check_host_and_a_container_behind_ufw(cluster: Cluster) -> None:
                                                "Exec=/busybox httpd -f -p 8080 -h /www", "[X-Fleet]", "Announce=8080"),
                 timeout=2 * DEADLINE_S)
     wait_until(lambda: page(leader, f"{vm.ip}:8080"), DEADLINE_S, "the container to respond")
-    assert findings(vm).keys() <= {"clock", "container"}, vm.run(["fleetctl", "check-host"], check=False).stdout
+    assert findings(vm).keys() <= {"clock"}, vm.run(["fleetctl", "check-host"], check=False).stdout
     try:
         vm.run(["ufw", "--force", "enable"])
         assert unfit() == {"cluster-port", "firewall", "announced-ports", "dynamic-ports", "forwarding"}
@@ -235,12 +234,13 @@ def test_check_host_and_a_container_behind_ufw(cluster: Cluster) -> None:
 @lab_test(tier="long", deadline_s=1200)
 def test_check_host_has_a_remedy_for_apparmor_and_no_new_privileges(cluster: Cluster) -> None:
     vm, _, _ = afresh(cluster)
-    assert "cannot signal each other" in vm.run(["fleetctl", "check-host"], check=False, timeout=DEADLINE_S).stdout
+    runc = vm.run(["sh", "-c", "command -v runc"]).stdout.strip()
+    vm.run(["mv", runc, f"{runc}.away"])
     try:
-        vm.write("/etc/containers/containers.conf.d/runc.conf", '[engine]\nruntime = "runc"\n')
-        assert "container" not in findings(vm)
+        assert "cannot signal each other" in vm.run(["fleetctl", "check-host"], check=False, timeout=DEADLINE_S).stdout
     finally:
-        vm.run(["rm", "/etc/containers/containers.conf.d/runc.conf"])
+        vm.run(["mv", f"{runc}.away", runc])
+    assert "container" not in findings(vm)
 
 
 @lab_test(tier="long", deadline_s=1200)

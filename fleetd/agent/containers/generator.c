@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/podman_generator.h"
+#include "base/podman_runtime.h"
 #include "fleetd/agent/containers/amend.h"
 #include "fleetd/agent/containers/checks.h"
 #include "fleetd/agent/containers/disk.h"
@@ -76,17 +77,6 @@ static void list_hosts(const struct preparation *p, struct strlist *ret)
     }
 }
 
-static bool prefers_runc(void)
-{
-    char enabled[4] = "";
-
-    if (file_read_head("/sys/module/apparmor/parameters/enabled", enabled, sizeof enabled) <= 0 ||
-        enabled[0] != 'Y')
-        return false;
-    return access("/etc/apparmor.d/crun", F_OK) == 0 &&
-           (access("/usr/bin/runc", X_OK) == 0 || access("/usr/sbin/runc", X_OK) == 0);
-}
-
 static int make_input(const struct preparation *p, const struct container_state *state,
                       enum translation translation, struct generator_input *ret, struct err *err)
 {
@@ -108,7 +98,7 @@ static int make_input(const struct preparation *p, const struct container_state 
         .port_keys = keys,
         .port_key_count = p->requirements->service.all_ports ? container_list_port_keys(&p->tokens, keys) : 0,
         .translation = translation,
-        .prefers_runc = prefers_runc(),
+        .prefers_runc = podman_prefers_runc(),
     };
     int r = 0;
 

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "base/podman_runtime.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "units/name.h"
 #include "units/quadlet/ports.h"
@@ -354,8 +355,7 @@ static bool has_option(const struct unit_file *file, const char *section, const 
     return unit_file_last(file, section, name)[0] != '\0';
 }
 
-/* With no-new-privileges, crun stacks its own AppArmor profile on the container's. Podman's profile does not
- * know that label, so the container's processes cannot signal each other. */
+/* See base/podman_runtime.h. The user's own choice of a runtime stays. */
 static void avoid_crun(struct unit_file *file)
 {
     _cleanup_(freep) char *locks = quadlet_last(file, "Container", "NoNewPrivileges");
@@ -365,7 +365,7 @@ static void avoid_crun(struct unit_file *file)
     UNIT_OPTION_FOREACH (option, file, "Container", NULL)
         if (str_has_suffix(option->name, "Args") && strstr(option->value, "--runtime") != NULL)
             return;
-    add(file, "Container", "PodmanArgs", "--runtime=runc");
+    add(file, "Container", "PodmanArgs", PODMAN_RUNC_FLAG);
 }
 
 static void complete_container(struct unit_file *file, const struct input_request *request)

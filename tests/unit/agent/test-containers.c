@@ -45,6 +45,7 @@ struct example {
     const char *unit, *file, *text;
     const char *companions[3];
     const char *version, *variables, *host, *secret;
+    bool prefers_runc;
 };
 
 static struct unit_file *stored(const struct example *example)
@@ -79,7 +80,8 @@ static int try_input(struct example example, struct generator_input *ret)
                                                      .variables = example.variables,
                                                      .hosts = &hosts,
                                                      .secrets = &secrets,
-                                                     .translation = TRANSLATION_NEWEST},
+                                                     .translation = TRANSLATION_NEWEST,
+                                                     .prefers_runc = example.prefers_runc},
                              ret, NULL);
     for (size_t i = 0; i < ARRAY_SIZE(companions); i++)
         unit_file_free(companions[i]);
@@ -245,6 +247,27 @@ static void the_output_of_checks_is_logged_if_podman_can(void **state)
 
     assert_has(new.files[0].text, "HealthLogDestination=events_logger");
     assert_null(strstr(old.files[0].text, "HealthLogDestination"));
+}
+
+static void only_no_new_privileges_avoids_crun(void **state)
+{
+    static const struct {
+        const char *text;
+        bool prefers_runc, gets_runc;
+    } cases[] = {
+        {WEB "NoNewPrivileges=true\n", true, true},
+        {WEB "NoNewPrivileges=true\n", false, false},
+        {WEB, true, false},
+        {WEB "NoNewPrivileges=true\nNoNewPrivileges=false\n", true, false},
+        {WEB "NoNewPrivileges=true\nGlobalArgs=--runtime=kata\n", true, false},
+        {WEB "NoNewPrivileges=true\nPodmanArgs=--runtime crun\n", true, false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        INPUT(input, .text = cases[i].text, .prefers_runc = cases[i].prefers_runc);
+
+        assert_int_equal(strstr(input.files[0].text, "--runtime=runc") != NULL, cases[i].gets_runc);
+    }
 }
 
 static void instances_of_pods_and_volumes_get_plain_names(void **state)
@@ -632,6 +655,7 @@ int main(void)
         cmocka_unit_test(flags_have_one_form_and_end_at_the_image),
         cmocka_unit_test(the_command_gets_inner_ports_and_the_stop_time),
         cmocka_unit_test(nothing_kills_a_container_before_it_is_healthy),
+        cmocka_unit_test(only_no_new_privileges_avoids_crun),
         cmocka_unit_test(only_a_bridge_without_the_option_loses_its_isolation),
         cmocka_unit_test(other_spellings_mean_the_same),
         cmocka_unit_test(the_service_stands_alone),
