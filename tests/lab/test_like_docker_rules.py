@@ -54,6 +54,7 @@ STAYS_DOWN = "x,a,state,,does not run,serves"
 DIRECTORY: dict[str, object] = {"volumes": ["./a:/data"], "x-probe": {"writes": ["/data"]}}
 LOCAL: dict[str, object] = {"x-probe": {"listens": ["127.0.0.1:91"]}}
 WAITS: dict[str, object] = {"depends_on": {"b": {"condition": "service_healthy"}}}
+TMPFS = ["1,a,mount,/run,rw tmpfs,rw tmpfs", "1,a,owner and mode,/run,0:0 41777,0:0 41777"]
 RENEWED = "2,a,starts,,1,0"
 # The keys of the service "a", the name of apply's note for it, and facts. Then the rule that allows the last of these facts.
 EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
@@ -84,6 +85,10 @@ EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
     ({"image": "/postgres:18"}, "", ["2,a,content,/var/lib/postgresql,by-a,"], None),
     (EXITS, "", ["x,a,content,/tmp,before-exit,"], "fresh-container"),
     (EXITS, "", ["1,a,mount,/data,rw,rw", "x,a,content,/data,before-exit,"], None),
+    (EXITS, "", [*TMPFS, "x,a,owner and mode,/run,0:0 40755,0:0 41777"], "fresh-container"),
+    (EXITS, "", [*TMPFS, "x,a,owner and mode,/run,0:0 41777,0:0 40755"], None),
+    (EXITS, "", [*TMPFS, "x,a,owner and mode,/run,0:0 40755,0:0 40700"], None),
+    (EXITS, "", [TMPFS[1], "x,a,owner and mode,/run,0:0 40755,0:0 41777"], None),
     (EXITS, "", [STAYS_DOWN], "default-restart"),
     (EXITS, "", ["x,a,state,,serves,does not run"], None),
     (EXITS | {"restart": "no"}, "", [STAYS_DOWN], None),

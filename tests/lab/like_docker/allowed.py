@@ -113,9 +113,12 @@ def image_volume(d: Difference, c: Context) -> bool:
 
 
 def fresh_container(d: Difference, c: Context) -> bool:
-    if (d.step, d.aspect) != ("exit", "content") or c.service.script.exits is None:
+    if d.step != "exit" or c.service.script.exits is None or not c.is_in_container(d.subject):
         return False
-    return c.is_in_container(d.subject) and lacks_only_written_files(d.docker, d.fleet)
+    if d.aspect == "owner and mode":  # Docker keeps the mount point that it has made for a tmpfs, and then copies its mode.
+        is_made = d.subject[1:] not in DIRECTORIES and "tmpfs" in c.seen("first run", "mount", d.subject)[0]
+        return is_made and d.docker == "0:0 40755" and c.seen("first run", d.aspect, d.subject) == (d.fleet, d.fleet)
+    return d.aspect == "content" and lacks_only_written_files(d.docker, d.fleet)
 
 
 def default_restart(d: Difference, c: Context) -> bool:
