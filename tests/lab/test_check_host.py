@@ -224,17 +224,17 @@ def test_one_real_container_is_started(cluster: Cluster) -> None:
 @lab_test(tier="long", hosts=1, deadline_s=300)
 def test_the_trial_and_a_unit_both_avoid_crun_under_apparmor(cluster: Cluster) -> None:
     """The lab's hosts have only the files of AppArmor. test_vms.py has the real profiles."""
-    def runtimes() -> list[str]:
-        return podman(host, "inspect", "--format={{.OCIRuntime}}", "systemd-locked", "systemd-plain").split()
-
     [host] = cluster.hosts
     debs.install(host, "runc")
     image = give_podman(cluster).push("web:1", Image("here"))
     host.run(["sh", "-ec", "mount -t tmpfs none /sys/module; mkdir -p /sys/module/apparmor/parameters /etc/apparmor.d; "
               "echo Y >/sys/module/apparmor/parameters/enabled; touch /etc/apparmor.d/crun"])
+    host.systemctl("restart", "fleetd")  # It has its own mounts.
+    cluster.wait_ready()
     cluster.ctl(host, "start", write_quadlet(host, "locked.container", f"Image={image}", "NoNewPrivileges=true"),
                 write_quadlet(host, "plain.container", f"Image={image}"), timeout=120)
-    assert runtimes() == ["runc", "crun"]
+    runtimes = podman(host, "inspect", "--format={{.OCIRuntime}}", "systemd-locked", "systemd-plain").split()
+    assert runtimes == ["runc", "crun"], runtimes
     assert inside(host, "locked", "grep NoNewPrivs /proc/1/status").split() == ["NoNewPrivs:", "1"]
     cluster.ctl(host, "stop", "locked", "plain", timeout=120)
     assert podman(host, "ps", "--all", "--quiet") == ""

@@ -12,6 +12,7 @@ from containers import Image, inside, podman
 from fleet import Cluster, install_names
 from lab import Host, Lab, wait_until
 from test_container_cluster import with_addresses
+from test_host_changes import SENDER
 from test_private_ports import assert_closed, reached, route_to, service_address, udp_echo, wait_open
 from test_restrictions import Client
 from test_versions import LEVEL_14, previous_build, wait_newest_level
@@ -153,6 +154,34 @@ def test_an_unnamed_port_serves_during_a_start_first_update(cluster: Cluster) ->
     shop.run("fleetctl apply compose.yaml")
     wait_until(lambda: "surge" not in podman(host, "ps", "--format={{.Names}}"), 60, "the surge copy to end")
     assert set(inside(host, "shop-client", "cat /tmp/pages").splitlines()) == {"here"}
+
+
+@lab_test(tier="long", hosts=2, deadline_s=600)
+def test_a_udp_sender_that_keeps_its_port_reaches_each_new_container(cluster: Cluster) -> None:
+    """Only the image names the port. The kernels of both hosts track the flow, which never pauses."""
+    def wait_responses() -> None:
+        for log in logs:
+            size = log.stat().st_size
+            wait_until(lambda: log.stat().st_size > size + 3, 30, f"responses in {log}")
+
+    one, two = cluster.hosts
+    image = push(cluster)
+    shop = Project(cluster, "shop", {"far": on(one, image), "near": on(two, image), "stats": on(two, image)})
+    shop.apply(starts="far near stats")
+    for host in cluster.hosts:
+        rules = host.run(["nft", "list", "table", "ip", "fleet"]).stdout
+        assert re.search(r"udp dport (\{ )?5353\b", rules), f"before any lookup or packet:\n{rules}"
+    address, logs = service_address(one, "shop-stats"), [host.root / "run/responses" for host in cluster.hosts]
+    shop.run("fleetctl stop shop-stats")
+    for host, unit in ((one, "shop-far"), (two, "shop-near")):
+        host.write("/run/responses", "")
+        host.run(["systemd-run", "-q", *Client(host, unit).enter, "python3", "-c", SENDER, "/run/responses", address, "5353"])
+    for verb in ("start", "restart"):
+        shop.run(f"fleetctl {verb} shop-stats")
+        wait_responses()
+    shop.file["services"]["stats"]["environment"] = {"VERSION": "2"}
+    shop.apply(starts="stats")
+    wait_responses()
 
 
 @lab_test(tier="long", hosts=2, deadline_s=1800)
