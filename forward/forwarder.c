@@ -151,7 +151,8 @@ static bool has_instance(Fleet__ServiceInstance *const *instances, size_t count,
 static bool is_listed(const Fleet__ServiceRecord *record, const struct flow *flow)
 {
     return has_instance(record->instances, record->n_instances, flow) ||
-           has_instance(record->leaving, record->n_leaving, flow);
+           has_instance(record->leaving, record->n_leaving, flow) ||
+           has_instance(record->starting, record->n_starting, flow);
 }
 
 /* Ends or probes an answered TCP connection whose host has lost it. Returns whether the connection ends.

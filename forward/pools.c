@@ -180,10 +180,12 @@ void pools_done(struct pools *pools)
 
 struct pool pool_of_gates(const Fleet__ServiceRecord *record)
 {
+    const bool has_active = record->n_instances > 0;
+    const size_t count = has_active ? record->n_instances : record->n_starting;
     struct pool pool = {.is_private = true};
 
-    for (size_t i = 0; i < record->n_instances; i++) {
-        const Fleet__ServiceInstance *instance = record->instances[i];
+    for (size_t i = 0; i < count; i++) {
+        const Fleet__ServiceInstance *instance = has_active ? record->instances[i] : record->starting[i];
 
         if (instance->gate == 0)
             continue;

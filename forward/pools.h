@@ -33,6 +33,6 @@ struct pools {
 void pools_init(struct pools *pools, const Fleet__ServiceRecord *record);
 void pools_done(struct pools *pools);
 
-/* The pool for all TCP ports that no other one serves: its targets are the gates, and it lists no ports. The
- * caller frees 'targets'. */
+/* The pool for all TCP ports that no other one serves: its targets are the gates, and it lists no ports.
+ * Without an active instance, they are those of the starting ones. The caller frees 'targets'. */
 struct pool pool_of_gates(const Fleet__ServiceRecord *record);

@@ -539,22 +539,38 @@ static Fleet__ServiceInstance *new_unit_instance(const struct scheduler *schedul
     return instance;
 }
 
+/* The gate of a container that waits for its first health check, which may need its peers; 0: none. Before a
+ * restart there is no container, so the gate would let clients wait. */
+static unsigned starting_gate(const char *service, const struct place *place)
+{
+    const struct scheduler_report *report = host_report(place->host, place->unit->name);
+
+    if (copy_phase(report) != PHASE_STARTING || copy_awaits_restart(report) || place->host->is_unresponsive ||
+        !service_has_all_ports(service, place->unit->name, place->rules))
+        return 0;
+    return dynamic_port(place, PORT_KEY_GATE);
+}
+
 /* They need no ports, and get the space that the active instances have left: the record has 'bytes' so far.
  */
-static void fill_starting(const struct scheduler *scheduler, const struct place_list *list, size_t bytes,
-                          Fleet__ServiceRecord *record)
+static void fill_starting(const struct scheduler *scheduler, const char *service,
+                          const struct place_list *list, size_t bytes, Fleet__ServiceRecord *record)
 {
     record->starting = xcalloc(list->count, sizeof *record->starting);
     for (size_t i = 0; i < list->count && bytes < RECORD_BYTES_MAX; i++) {
         const struct place *place = &list->items[i];
         Fleet__ServiceInstance *instance;
         struct unit_name_parts parts;
+        unsigned gate;
 
-        if (place->presence != STARTING || unit_name_split(place->unit->name, &parts) < 0 ||
-            parts.instance_size == 0)
+        if (place->presence != STARTING || unit_name_split(place->unit->name, &parts) < 0)
+            continue;
+        gate = starting_gate(service, place);
+        if (parts.instance_size == 0 && gate == 0)
             continue;
         instance = new_instance(scheduler->registry, registry_machine(scheduler->registry, place->host->id));
         instance->instance = xstrndup(parts.instance, parts.instance_size);
+        instance->gate = gate;
         bytes += fleet__service_instance__get_packed_size(instance);
         record->starting[record->n_starting++] = instance;
     }
@@ -599,7 +615,7 @@ static void fill_service(const struct scheduler *scheduler, const struct service
         else
             record->leaving[record->n_leaving++] = instance;
     }
-    fill_starting(scheduler, &list, bytes, record);
+    fill_starting(scheduler, service->name, &list, bytes, record);
     free(list.items);
 }
 

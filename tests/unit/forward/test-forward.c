@@ -350,6 +350,29 @@ static void test_only_restrictions_add_their_hooks(void **state)
     }
 }
 
+static void test_a_starting_gate_serves_only_without_an_active_instance(void **state)
+{
+    const struct network network = network_of("10.96.0.0/16");
+    char *first = "10.0.0.1", *second = "10.0.0.2";
+    Fleet__ServiceInstance active = FLEET__SERVICE_INSTANCE__INIT, starting = FLEET__SERVICE_INSTANCE__INIT;
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT;
+
+    active.addresses = &first;
+    starting.addresses = &second;
+    active.n_addresses = starting.n_addresses = 1;
+    active.gate = starting.gate = 20000;
+    record.address = "10.96.0.5";
+    record.instances = (Fleet__ServiceInstance *[]){&active};
+    record.starting = (Fleet__ServiceInstance *[]){&starting};
+    record.n_starting = 1;
+    for (record.n_instances = 0; record.n_instances <= 1; record.n_instances++) {
+        _cleanup_(freep) char *rules = rules_serve(&network, &record, "here");
+
+        assert_non_null(strstr(rules, "== syn jump private"));
+        assert_int_equal(strstr(rules, "10.0.0.2 . 20000") != NULL, record.n_instances == 0);
+    }
+}
+
 static void test_other_tcp_ports_lead_to_the_gates(void **state)
 {
     static const char *const in_order[] = {
@@ -470,6 +493,7 @@ int main(void)
         cmocka_unit_test(test_private_ports_change_by_their_difference),
         cmocka_unit_test(test_entries_of_restricted_containers),
         cmocka_unit_test(test_only_restrictions_add_their_hooks),
+        cmocka_unit_test(test_a_starting_gate_serves_only_without_an_active_instance),
         cmocka_unit_test(test_other_tcp_ports_lead_to_the_gates),
         cmocka_unit_test(test_a_gate_follows_its_container),
         cmocka_unit_test(test_ports_of_packets),

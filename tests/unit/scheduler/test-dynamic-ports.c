@@ -176,6 +176,41 @@ static void only_all_ports_lets_a_machine_add_unannounced_ones(void **state)
     }
 }
 
+static void a_container_has_its_gate_before_it_is_healthy(void **state)
+{
+    static const struct {
+        const char *unit, *options, *active, *sub;
+        unsigned gate;
+    } cases[] = {
+        {"web.service", "AllPorts=yes\n", "activating", "start", 20000},
+        {ONE, "AllPorts=yes\n", "activating", "start", 20000},
+        {"web.service", "AllPorts=yes\n", "activating", "auto-restart", 0},
+        {"web.service", "AllPorts=yes\n", "failed", "failed", 0},
+        {"web.service", "Announce=80\n", "activating", "start", 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *options = xasprintf(ON_A "%s", cases[i].options);
+        Fleet__ServiceRecord *record;
+        struct item *item;
+        struct world w;
+
+        three_machines(&w);
+        raise_level(&w);
+        w.hashes = true;
+        user_submits(&w, cases[i].unit, options, LAUNCHED);
+        item = item_of(machine_of(&w, "a"), cases[i].unit);
+        item->unannounced[0].key = PORT_KEY_GATE;
+        item->unannounced[0].port = 20000;
+        reports_sub(&w, "a", cases[i].unit, cases[i].active, cases[i].sub);
+        record = scheduler_service(w.scheduler, "web");
+        assert_int_equal(record->n_instances, 0);
+        assert_int_equal(record->n_starting > 0 ? record->starting[0]->gate : 0, cases[i].gate);
+        fleet__service_record__free_unpacked(record, NULL);
+        world_done(&w);
+    }
+}
+
 static void a_report_does_not_change_a_fixed_port(void **state)
 {
     struct world w;
@@ -222,6 +257,7 @@ int main(void)
         cmocka_unit_test(an_instance_that_has_stopped_serving_is_the_last_choice),
         cmocka_unit_test(the_gate_rejects_invalid_ports),
         cmocka_unit_test(only_all_ports_lets_a_machine_add_unannounced_ones),
+        cmocka_unit_test(a_container_has_its_gate_before_it_is_healthy),
         cmocka_unit_test(a_report_does_not_change_a_fixed_port),
         cmocka_unit_test(variables_name_an_instance_only_without_a_service_network),
     };
