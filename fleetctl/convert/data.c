@@ -220,6 +220,14 @@ bool data_has_stored_volume(const struct draft *d, const char *source)
     return false;
 }
 
+static bool is_stored_volume(struct project *p, const char *source)
+{
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        if (data_has_stored_volume(d, source))
+            return true;
+    return false;
+}
+
 /* Only an import can have filled a volume that no service writes, and Sticky= then names it. */
 bool data_is_imported(const struct draft *d, const struct mount *m)
 {
@@ -296,6 +304,30 @@ bool data_can_send(struct project *p, const char *path)
     return fits(p, path, &(size_t){MANIFEST_ENTRIES_MAX}, &(uint64_t){COPIED_MAX - p->copied_size});
 }
 
+/* Whether a directory at or below the path has only placeholders, as "logs/.gitkeep", or is a checkout.
+ * data_can_send() has bounded the tree. */
+static bool has_place_for_data(struct project *p, const char *path)
+{
+    _cleanup_(project_file_done) struct project_file file = {0};
+
+    if (p->read(project_path(p, path), 0, &file) < 0 || !file.is_directory)
+        return false;
+    if (!data_has_files(&file) || strlist_has(&file.entries, ".git"))
+        return true;
+    for (size_t i = 0; i < file.entries.count; i++)
+        if (has_place_for_data(p, project_text(p, "%s/%s", path, file.entries.items[i])))
+            return true;
+    return false;
+}
+
+/* The stored units decide first: a commit must not take a volume away, and a CI job may lack git. */
+bool data_is_of_repository(struct project *p, const char *path, bool was_sent)
+{
+    if (!p->is_direct || is_stored_volume(p, path) || !data_can_send(p, path))
+        return false;
+    return was_sent || (!has_place_for_data(p, path) && p->is_tracked(project_path(p, path)));
+}
+
 /* Programs keep their settings among their data, and these name other services. The search goes by levels. */
 void data_read_settings(struct draft *d, const struct mount *m)
 {
@@ -351,10 +383,9 @@ bool data_has_files(const struct project_file *directory)
 static void check_left_files(struct draft *d, const struct mount *m, bool exists, bool has_files)
 {
     struct project *p = d->project;
-    bool is_stored = false, is_written = false;
+    const bool is_stored = is_stored_volume(p, m->source);
+    bool is_written = false;
 
-    NAME_MAP_FOREACH (struct draft, user, &p->services)
-        is_stored |= data_has_stored_volume(user, m->source);
     NAME_SET_FOREACH (written, &p->written)
         is_written |= streq(written->name, m->source) || is_below(written->name, m->source) ||
                       is_below(m->source, written->name);
@@ -366,10 +397,20 @@ static void check_left_files(struct draft *d, const struct mount *m, bool exists
                    "%s has files, but a writable directory becomes an empty volume: add :ro to send them, "
                    "use a named volume, or import them with fleetctl convert",
                    m->source);
-    else if (!is_written && !is_stored && (has_files || !exists))
-        draft_note(d, NOTE_BLOCKER, m->at, "%s %s, or copy its files into the image", m->source,
-                   exists ? "is too large to send, or has links or databases: remove those"
-                          : "does not exist: create it");
+    else if (has_files)
+        draft_note(d, NOTE_BLOCKER, m->at,
+                   "%s is too large to send, or has links or databases: remove those, or copy its files into "
+                   "the image",
+                   m->source);
+    else if (exists || is_stored)
+        return;
+    else if (m->is_read_only && !is_written)
+        draft_note(d, NOTE_BLOCKER, m->at, "%s does not exist: create it, or copy its files into the image",
+                   m->source);
+    else if (!is_written)
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s does not exist, so %s is empty: if the service needs files there, create them first",
+                   m->source, m->target);
 }
 
 /* A mounted directory hides the image's files, and has its own owner. Only an import can give it a mode. */

@@ -56,6 +56,10 @@ bool data_has_files(const struct project_file *directory);
 /* Whether a relative directory can be sent with the unit: it is small, and has no links and no databases. */
 bool data_can_send(struct project *p, const char *path);
 
+/* Whether a relative directory has the project's own files, and no data. So "apply" sends it, also without
+ * ":ro". 'was_sent': a stored unit has a copy of it. */
+bool data_is_of_repository(struct project *p, const char *path, bool was_sent);
+
 /* Records where this computer has the volume's data; NULL: it has none. 'what' is its name for people. */
 void data_import(struct draft *volume, const char *what, const char *source);
 

@@ -14,6 +14,7 @@
 #include "fleetctl/program.h"
 
 #define DOCKER_MS   20000u
+#define GIT_MS      5000u
 #define MEMBER_FILE "/var/lib/fleet/member"
 
 static bool is_remote(const char *path)
@@ -75,6 +76,18 @@ static const char *ask_docker(struct project *p, const struct strlist *arguments
     return r == 0 ? project_keep(p, strbuf_take(&output)) : NULL;
 }
 
+/* Ignored files count as untracked. The checkout may be somebody else's, so its configuration runs nothing.
+ */
+static bool is_tracked(const char *path)
+{
+    static const char *const environment[] = {"GIT_ALLOW_PROTOCOL=", NULL};
+    const char *const argv[] = {
+        "git", "-C", path, "-c", "core.fsmonitor=", "ls-files", "--others", "--directory", NULL};
+    _cleanup_(strbuf_done) struct strbuf output = {0}, errors = {0};
+
+    return program_run(argv, environment, GIT_MS, &output, &errors) == 0 && output.size == 0;
+}
+
 static const char *read_machine_id(struct project *p)
 {
     char id[64];
@@ -124,6 +137,7 @@ void compose_load(struct project *p, const char *path)
 
     p->read = read_path;
     p->ask_docker = p->is_direct ? NULL : ask_docker;
+    p->is_tracked = is_tracked;
     p->machine_id = read_machine_id(p);
     p->environment = environ;
     p->output = p->output ?: "";

@@ -49,6 +49,24 @@ const char *mounts_clean_path(struct project *p, const char *path, const char *p
 
 /* ---- files ---- */
 
+/* From the directory of the units. */
+static const char *copy_path(struct project *p, const char *source)
+{
+    return project_text(p, "files%s", mounts_clean_path(p, source, "_parent") + 1);
+}
+
+static bool has_stored_copy(struct project *p, const char *source)
+{
+    const char *prefix = project_text(p, "./%s:", copy_path(p, source));
+
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        if (d->stored != NULL)
+            UNIT_OPTION_FOREACH (option, d->stored, "Container", "Volume")
+                if (str_has_prefix(option->value, prefix))
+                    return true;
+    return false;
+}
+
 static void add_credential(struct draft *d, const struct mount *m, const char *name,
                            struct project_credential source, const char *options)
 {
@@ -165,9 +183,7 @@ static void note_read_only(struct draft *d, const struct mount *m)
 
 static void add_files(struct draft *d, const struct mount *m)
 {
-    const char *to = project_text(d->project, "files%s",
-                                  mounts_clean_path(d->project, m->source, "_parent") + 1),
-               *why;
+    const char *to = copy_path(d->project, m->source), *why;
 
     if (!m->is_read_only && matches_any(basename(m->source), DATA_FILES))
         why = project_text(
@@ -226,6 +242,10 @@ static void add_relative(struct draft *d, const struct mount *m)
                p->read(project_path(p, m->source), 0, &file) == 0 && data_has_files(&file) &&
                data_can_send(p, m->source)) {
         add_files(d, m);
+    } else if (has_stored_copy(p, m->source) && project_real_path(p, m->source) == NULL) {
+        draft_note(d, NOTE_BLOCKER, m->at,
+                   "%s does not exist, but the cluster has a copy of it: restore it, or remove the entry",
+                   m->source);
     } else {
         data_add_directory(d, m);
     }
@@ -360,7 +380,8 @@ void mounts_read(struct draft *d)
         struct mount m;
 
         read_mount(d->project, item, &m);
-        if (m.source[0] == '.' && is_written(&m) && !is_file(d->project, m.source))
+        if (m.source[0] == '.' && is_written(&m) && !is_file(d->project, m.source) &&
+            !data_is_of_repository(d->project, m.source, has_stored_copy(d->project, m.source)))
             name_set_add(&d->project->written, m.source);
     }
 }

@@ -10,11 +10,12 @@ import hashlib
 import json
 import re
 import os
+import shutil
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from bench import Bench
+from bench import Bench, Skip
 from fake_fleetd import Json, text_of
 
 SHOP = """\
@@ -46,9 +47,9 @@ def given(b: Bench, text: str, files: Mapping[str, str], responses: Mapping[str,
     b.fake.on("POST", "/units", json={"version": 9, "units": []})
 
 
-def stored(b: Bench, text: str = SHOP) -> dict[str, Json]:
+def stored(b: Bench, text: str = SHOP, files: Mapping[str, str] = ENV) -> dict[str, Json]:
     """The responses of a cluster to which this file was applied."""
-    given(b, text, ENV, {})
+    given(b, text, files, {})
     b.fake.on("PUT", f"/credentials/{CREDENTIAL}", json={})
     b.expect(["apply", "--no-block", "shop/compose.yaml"], 0, None, None)
     request = b.posted()[-1]
@@ -160,6 +161,68 @@ def test_compose_optional_password_needs_a_value_or_a_credential(b: Bench) -> No
             b.expect(["apply", "--no-block", "shop/compose.yaml"], 0, None, None)
             [unit] = b.posted()[-1]["units"]
             assert [line for line in text_of(unit["options"]).splitlines() if "SMTP" in line] == lines, (env, unit)
+
+
+def commit(b: Bench, files: Mapping[str, str]) -> None:
+    if shutil.which("git") is None:
+        raise Skip("git is missing")
+    for name, content in files.items():
+        b.file(f"shop/{name}", content)
+    subprocess.run("git init -q . && git add -A", shell=True, check=True, cwd=f"{b.folder}/shop")
+
+
+def conf_becomes(b: Bench) -> str:
+    code, out, err = b.run("apply", "--no-block", "shop/compose.yaml")
+    if code != 0:
+        return "missing" if "does not exist" in err else "refused" if "add :ro to send them" in err else err
+    [web] = [text_of(unit["options"]) for unit in b.posted()[-1]["units"] if "web" in unit["name"]]
+    return "copy" if "Volume=./files/conf:/conf:ro" in web else "volume" if ".volume:/conf" in web else web
+
+
+def test_compose_directory_of_the_repository_is_sent(b: Bench) -> None:
+    text = "services: {web: {image: web, volumes: ['./conf:/conf']}}"
+    one = {"conf/a.toml": "a"}
+    cases: list[tuple[Mapping[str, str], Mapping[str, str], str]] = [  # Tracked files, other files, the result.
+        (one, {}, "copy"), (one | {"conf/more/b": "b", "conf/.gitkeep": ""}, {}, "copy"), ({"conf/.gitkeep": ""}, {}, "volume"),
+        ({}, {}, "volume"), ({}, one, "refused"), (one, {"conf/upload.png": "b"}, "refused"),
+        (one | {".gitignore": "*.png"}, {"conf/upload.png": "b"}, "refused"), (one | {"conf/logs/.gitkeep": ""}, {}, "refused"),
+        (one | {"conf/app.sqlite": "b"}, {}, "refused")]
+    for tracked, others, expected in cases:
+        given(b, text, {}, {})
+        commit(b, tracked)
+        for name, content in others.items():
+            b.file(f"shop/{name}", content)
+        assert conf_becomes(b) == expected, (tracked, others)
+
+    given(b, text, {}, {})
+    commit(b, one)
+    subprocess.run(["git", "config", "core.fsmonitor", f"touch {b.folder}/ran"], check=True, cwd=f"{b.folder}/shop")
+    assert "./conf is sent to the machines, and becomes read-only" in b.run("verify", "shop/compose.yaml")[2]
+    assert not Path(b.folder, "ran").exists()
+
+
+def test_compose_directory_stays_a_copy_or_a_volume(b: Bench) -> None:
+    text = SHOP.replace("expose: [80]", "volumes: ['./conf:/conf']")
+    one = {"conf/a.toml": "a"}
+    as_volume = stored(b, text)
+    as_copy = stored(b, text.replace("/conf'", "/conf:ro'"), ENV | one)
+    cases: list[tuple[dict[str, Json], dict[str, str], bool, str]] = [
+        (as_volume, one, True, "volume"), (as_copy, one, False, "copy"), (as_copy, {}, False, "missing")]
+    for responses, files, is_tracked, expected in cases:
+        edit(b, responses, text.replace("web:1", "web:2"))
+        for name, content in files.items():
+            b.file(f"shop/{name}", content)
+        if is_tracked:
+            commit(b, {})
+        assert conf_becomes(b) == expected, expected
+
+
+def test_compose_missing_directory_without_ro_is_empty(b: Bench) -> None:
+    for mount, code, part in (("./init:/docker-entrypoint-initdb.d", 0, "so /docker-entrypoint-initdb.d is empty"),
+                              ("./init:/docker-entrypoint-initdb.d:ro", 1, "./init does not exist: create it")):
+        given(b, f"services: {{web: {{image: web, volumes: ['{mount}']}}}}", {}, {})
+        result = b.run("apply", "--no-block", "shop/compose.yaml")
+        assert result[0] == code and part in result[2], result
 
 
 def test_compose_port_80_is_refused_with_a_key_that_works(b: Bench) -> None:
