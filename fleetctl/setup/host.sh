@@ -286,7 +286,11 @@ install_packages()
 {
     if has apt-get; then
         # Podman only recommends what it needs for registries, the names of containers, and pods.
-        [[ " $* " != *" podman "* ]] || set -- "$@" ca-certificates aardvark-dns catatonit runc
+        [[ " $* " != *" podman "* ]] || set -- "$@" ca-certificates aardvark-dns catatonit
+        # For containers with no-new-privileges. Docker's packages have a runc of their own, and conflict with Debian's.
+        if [[ " $* " = *" podman "* ]] && [ -e /etc/apparmor.d/crun ] && ! has runc; then
+            set -- "$@" crun runc
+        fi
         apt-get -q install --yes --no-remove -o DPkg::Lock::Timeout=$lock_s -o DPkg::Options::=--force-confold "$@"
     elif has dnf; then
         dnf install --assumeyes "$@"
