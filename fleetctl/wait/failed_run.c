@@ -23,7 +23,7 @@ static json_t *search(struct ctl *ctl, const char *unit, const char *machine_id,
     _cleanup_(freep) char *id = ctl_api_escape(machine_id),
                           *path = xasprintf("journals?past=yes%s%s", id[0] != '\0' ? "&machineID=" : "", id);
     _cleanup_(json_decrefp) json_t *entries = json_array(),
-                                   *body = json_pack("{s:[s], s:s, s:i, s:I}", "units", unit, "fields", "all",
+                                   *body = json_pack("{s:[s], s:s, s:i}", "units", unit, "fields", "all",
                                                      "lines", SEARCHED_LINES);
 
     json_object_update_new(body, conditions);
