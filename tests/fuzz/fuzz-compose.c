@@ -55,6 +55,17 @@ static const struct unit_file *find_nothing(struct project *p, const char *unit)
     return NULL;
 }
 
+static enum image_answer ask_image(struct project *p, const char *image, struct strlist *ret,
+                                   const char **ret_why)
+{
+    if (strlen(image) % 2 == 0) {
+        *ret_why = "try again";
+        return IMAGE_UNKNOWN;
+    }
+    strlist_add(ret, "/var/lib/data");
+    return IMAGE_KNOWN;
+}
+
 static void convert(const uint8_t *data, size_t size, bool is_direct)
 {
     char *environment[] = {(char *)"HOME=/root", NULL};
@@ -65,7 +76,8 @@ static void convert(const uint8_t *data, size_t size, bool is_direct)
                                                 .output = "units/",
                                                 .name = "app",
                                                 .is_direct = is_direct,
-                                                .find_stored = find_nothing};
+                                                .find_stored = find_nothing,
+                                                .ask_image = ask_image};
 
     input = project_keep(&p, xmemdup(data, size));
     input_end = input + size;

@@ -608,7 +608,7 @@ static void test_large_both_ways(void **state)
                     LARGE, body);
     c = client_new(w, &laptop, "127.0.0.1", put);
     UNTIL(w, c, c->ended);
-    assert_non_null(strstr(c->in.text, ", sends 3145728"));
+    assert_non_null(strstr(c->in.text ?: "", ", sends 3145728"));
     assert_true(c->in.size > LARGE);
     assert_string_equal(c->in.text + c->in.size - 5, "xxxxx");
     assert_int_equal(c->alert, -1); /* It was closed properly. */
