@@ -112,6 +112,17 @@ static bool is_secret_file(struct project *p, const char *path, const struct str
            (passwords_are_in(p, content->text, content->size) || (!is_code && is_secret(p, content)));
 }
 
+/* A file such as db_password or .erlang.cookie has only the value. Keys may be public, so their content
+ * tells. A stored copy stays, or its service would restart. */
+static bool has_secret_name(struct project *p, const char *source, const struct strbuf *content)
+{
+    const char *name = basename(source);
+
+    if (content->size == 0 || content->size > (size_t)CREDENTIAL_SIZE_MAX)
+        return false;
+    return password_is_name(name) && strcasestr(name, "key") == NULL && !has_stored_copy(p, source);
+}
+
 static void add_secret_file(struct draft *d, const struct mount *m, const struct project_file *file)
 {
     add_credential(d, m, m->source, file_source(d->project, m->source),
@@ -141,6 +152,7 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
     if (read.content.size > 0 && read.content.size <= SCANNED_MAX)
         defaults_read_text(d, m->at, m->source, read.content.text);
     if (is_secret_file(p, m->source, &read.content) ||
+        (is_top && has_secret_name(p, m->source, &read.content)) ||
         (read.content.size > 0 && secrets_find_stored(d, m->target) != NULL)) {
         if (read.content.size > (size_t)CREDENTIAL_SIZE_MAX)
             return project_text(p, "%s has a password or key, and is too large for a credential: split it",

@@ -217,6 +217,21 @@ def test_compose_directory_stays_a_copy_or_a_volume(b: Bench) -> None:
         assert conf_becomes(b) == expected, expected
 
 
+def test_compose_file_named_like_a_password_is_a_credential(b: Bench) -> None:
+    text = SHOP.replace("expose: [80]", "volumes: ['./NAME:/file:ro']")
+    for name, is_secret in ((".erlang.cookie", True), ("db_password", True), ("authorized_keys", False), ("token.js", False)):
+        given(b, text.replace("NAME", name), ENV | {name: "12345"}, {})
+        assert ("Secret=shop-web.file" in b.run("diff", "shop/compose.yaml")[1]) == is_secret, name
+
+    responses = stored(b, text.replace("NAME", "plain"), ENV | {"plain": "12345"})
+    unit = responses["/history/shop-web.service"]
+    unit["unitFile"] = unit["unitFile"].replace("files/plain", "files/db_password")  # As version 3.2 has stored it.
+    given(b, text.replace("NAME", "db_password"), ENV | {"db_password": "12345"}, responses)
+    b.fake.on("PUT", f"/credentials/{CREDENTIAL}", json={})
+    b.expect(["apply", "--no-block", "shop/compose.yaml"], 0, None, None)
+    assert "shop-web.file" not in json.dumps(b.posted()[-1])
+
+
 def test_compose_missing_directory_without_ro_is_empty(b: Bench) -> None:
     for mount, code, part in (("./init:/docker-entrypoint-initdb.d", 0, "so /docker-entrypoint-initdb.d is empty"),
                               ("./init:/docker-entrypoint-initdb.d:ro", 1, "./init does not exist: create it")):
