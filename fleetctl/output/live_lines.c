@@ -26,9 +26,8 @@ static void erase(void)
 {
     static const char text[] = ERASE;
 
-    is_shown = false;
-    if (write(STDERR_FILENO, text, sizeof text - 1) < 0)
-        return; /* The terminal has gone. */
+    if (write(STDERR_FILENO, text, sizeof text - 1) >= 0) /* Otherwise the terminal has gone. */
+        is_shown = false;
 }
 
 static void on_signal(int number)
@@ -73,8 +72,8 @@ void live_lines_draw(const struct strlist *lines)
     strbuf_addf(&frame, CLEAR_BELOW "\033[%zuA\r" WRAP_ON, lines->count);
     catch_signals();
     (void)fflush(stdout);
+    is_shown = true; /* First, because a signal may come right after the write. */
     (void)fputs(frame.text, stderr);
-    is_shown = true;
 }
 
 void live_lines_erase(void)
