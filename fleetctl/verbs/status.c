@@ -266,13 +266,26 @@ static json_t *problems_at(const json_t *answer, const json_t *machine)
     return list;
 }
 
-static void print_problems(const json_t *answer, const json_t *machine)
+/* Whether print_fleet() has the problem's reason. */
+static bool repeats_reason(const json_t *problem, const json_t *answer, const json_t *machine)
+{
+    const char *reason = ctl_api_text(problem, "reason");
+
+    return strstr(ctl_api_text(answer, "reason"), reason) != NULL ||
+           strstr(ctl_api_text(json_object_get(machine, "fleet"), "error"), reason) != NULL;
+}
+
+static void print_problems(const json_t *answer, const json_t *machine, bool follows_fleet)
 {
     _cleanup_(json_decrefp) json_t *problems = problems_at(answer, machine);
 
     JSON_FOREACH (problem, problems) {
-        _cleanup_(freep) char *text = problem_text(problem), *advice = problem_advice_text(problem);
+        _cleanup_(json_decrefp) json_t *shown = json_deep_copy(problem);
+        _cleanup_(freep) char *text = NULL, *advice = problem_advice_text(problem);
 
+        if (follows_fleet && repeats_reason(problem, answer, machine))
+            json_object_del(shown, "reason");
+        text = problem_text(shown);
         print_line("%11s: %s", problem_label(problem), text);
         if (ctl_api_text(problem, "advice")[0] != '\0')
             print_line("%13s%s", "", advice);
@@ -338,7 +351,7 @@ static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *m
     if (hash[0] == '\0' || streq(hash, ctl_api_text(answer, "hash")))
         print_image(answer);
     print_fleet(answer, machine);
-    print_problems(answer, machine);
+    print_problems(answer, machine, true);
     print_data(answer);
     print_end(unit);
     if (ctl_api_number(unit, "mainPID") > 0)
@@ -395,7 +408,7 @@ static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *
     if (has(answer, "release"))
         print_image(answer);
     print_fleet(answer, NULL);
-    print_problems(answer, NULL);
+    print_problems(answer, NULL, true);
     print_data(answer);
     printf("   Last run: %lld, %s%s%s%s\n", (long long)ctl_api_number(run, "run"), result,
            why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
@@ -453,7 +466,7 @@ static void print_unit(struct ctl *ctl, const json_t *answer)
         print_last_run(ctl, answer, last_run);
     } else if (json_array_size(machines) == 0) {
         print_error("Unit %s does not appear to be loaded%s%s", name, reason[0] != '\0' ? ": " : ".", reason);
-        print_problems(answer, NULL);
+        print_problems(answer, NULL, false);
     }
     json_array_foreach (machines, i, machine) {
         if (i > 0)
