@@ -321,7 +321,7 @@ def test_what_systemd_does_at_once(cluster: Cluster) -> None:
     # What does not run is left alone, and cannot be reloaded.
     three.systemctl("stop", "all")
     refused = cluster.ctl(one, "reload", "all", check=False)
-    assert refused.returncode == 1 and refused.stderr.count("\n") == 1 and f" on {three.name} (" in refused.stderr, refused.stderr
+    assert refused.returncode == 1 and refused.stderr.count("\n") == 1 and f" on {three.name}: " in refused.stderr, refused.stderr
     cluster.ctl(one, "try-restart", "all")
     after = [host.main_pid("all") for host in cluster.hosts]
     assert after[2] == 0 and after[0] != pids[0] and after[1] != pids[1] and 0 not in after[:2]

@@ -34,7 +34,8 @@ KINDS = {
     "`ExecPrepare=`": Kind("unit", ("fleetd/agent/prepare/command.c", "fleetd/agent/prepare/helper_unit.c")),
     "the health checker": Kind("unit", ("fleetd/agent/health/step.c",) * 2),
     # test_outage.py runs them.
-    "the start checks of a container": Kind("root", ("fleetd/agent/containers/checks.c", "programs/health/start_checks.c")),
+    "the start checks of a container": Kind("root", (*["fleetd/agent/containers/checks.c"] * 2,
+                                                     "programs/health/start_checks.c")),
     "the surge copy": Kind("unit", ("fleetd/agent/ports/surge.c",)),
     "the recorder": Kind("limits", ("fleetd/agent/files/dropin.c",), "fleet-job-done-"),
     "the gate": Kind("limits", ("fleetd/agent/jobs/run_update.c",), "fleetd-gate-"),
@@ -63,7 +64,7 @@ KINDS = {
 }
 NO_PROCESS_OF_A_UNIT = ("transfer/data.c",  # Its caller chooses the command, and is root.
                         "fleetd/agent/jobs/placeholder.c", "programs/health/probe.c", *("programs/health/checker.c",) * 2,
-                        "fleetd/machine/podman_version.c")
+                        "fleetd/machine/podman_version.c", "programs/health/signal_trial.c")
 STARTS = re.compile(r'_add\w*\([^;]*"Service",\s+"Exec(Start|Stop|Reload|Condition)'
                     r'|("|\\n)Exec(Start|Stop|Reload|Condition)\w*=[^ "]|"StartTransientUnit"'
                     r'|= helper_start\(|struct unit_order \w+ = \{[^}]*\.command'
