@@ -325,7 +325,9 @@ bool data_is_of_repository(struct project *p, const char *path, bool was_sent)
 {
     if (!p->is_direct || is_stored_volume(p, path) || !data_can_send(p, path))
         return false;
-    return was_sent || (!has_place_for_data(p, path) && p->is_tracked(project_path(p, path)));
+    if (was_sent) /* A file that a local run has left there may be secret. */
+        return p->count_untracked(project_path(p, path)) <= 0;
+    return !has_place_for_data(p, path) && p->count_untracked(project_path(p, path)) == 0;
 }
 
 /* Programs keep their settings among their data, and these name other services. The search goes by levels. */

@@ -78,14 +78,19 @@ static const char *ask_docker(struct project *p, const struct strlist *arguments
 
 /* Ignored files count as untracked. The checkout may be somebody else's, so its configuration runs nothing.
  */
-static bool is_tracked(const char *path)
+static int count_untracked(const char *path)
 {
     static const char *const environment[] = {"GIT_ALLOW_PROTOCOL=", NULL};
     const char *const argv[] = {
         "git", "-C", path, "-c", "core.fsmonitor=", "ls-files", "--others", "--directory", NULL};
     _cleanup_(strbuf_done) struct strbuf output = {0}, errors = {0};
+    int count = 0;
 
-    return program_run(argv, environment, GIT_MS, &output, &errors) == 0 && output.size == 0;
+    if (program_run(argv, environment, GIT_MS, &output, &errors) != 0)
+        return -EIO;
+    for (size_t i = 0; i < output.size; i++)
+        count += output.text[i] == '\n';
+    return count;
 }
 
 static const char *read_machine_id(struct project *p)
@@ -137,7 +142,7 @@ void compose_load(struct project *p, const char *path)
 
     p->read = read_path;
     p->ask_docker = p->is_direct ? NULL : ask_docker;
-    p->is_tracked = is_tracked;
+    p->count_untracked = count_untracked;
     p->machine_id = read_machine_id(p);
     p->environment = environ;
     p->output = p->output ?: "";

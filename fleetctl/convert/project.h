@@ -78,9 +78,9 @@ struct project {
     int (*read)(const char *path, size_t size_max, struct project_file *ret);
     /* Runs "docker" with the arguments, and returns its output. NULL: it has failed. May be NULL itself. */
     const char *(*ask_docker)(struct project *p, const struct strlist *arguments);
-    /* Whether git tracks each file in a directory, whose path is like that of 'read'. Only a direct
-     * conversion needs it. */
-    bool (*is_tracked)(const char *path);
+    /* Counts the entries that git does not track in a directory, whose path is like that of 'read'. Negative:
+     * git cannot tell. Only a direct conversion needs it. */
+    int (*count_untracked)(const char *path);
     char **environment;
     const struct strlist *urls; /* SERVICE[:PORT]=URL */
     const char *output;         /* The directory of the results, with a final slash. */

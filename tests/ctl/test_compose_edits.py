@@ -216,6 +216,11 @@ def test_compose_directory_stays_a_copy_or_a_volume(b: Bench) -> None:
             commit(b, {})
         assert conf_becomes(b) == expected, expected
 
+    edit(b, as_copy, text.replace("web:1", "web:2"))
+    commit(b, one | {".gitignore": "*.bin"})
+    b.file("shop/conf/session.bin", "from a local run")
+    assert conf_becomes(b) == "refused"
+
 
 def test_compose_file_named_like_a_password_is_a_credential(b: Bench) -> None:
     text = SHOP.replace("expose: [80]", "volumes: ['./NAME:/file:ro']")

@@ -66,16 +66,16 @@ static enum image_answer ask_image(struct project *p, const char *image, struct 
     return IMAGE_KNOWN;
 }
 
-static bool is_tracked(const char *path)
+static int count_untracked(const char *path)
 {
-    return strstr(path, "git") != NULL;
+    return strstr(path, "git") != NULL ? 0 : -EIO;
 }
 
 static void convert(const uint8_t *data, size_t size, bool is_direct)
 {
     char *environment[] = {(char *)"HOME=/root", NULL};
     _cleanup_(compose_done) struct project p = {.read = read_input,
-                                                .is_tracked = is_tracked,
+                                                .count_untracked = count_untracked,
                                                 .environment = environment,
                                                 .directory = "",
                                                 .real_directory = "/app",
