@@ -7,5 +7,6 @@
 
 #define PODMAN_RUNC_FLAG "--runtime=runc"
 
-/* Whether such a container gets runc on this host: AppArmor has a profile for crun, and runc is installed. */
+/* Whether such a container gets runc on this host: AppArmor has a profile for crun, runc is installed, and
+ * containers.conf names no other runtime. */
 bool podman_prefers_runc(void);

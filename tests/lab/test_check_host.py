@@ -241,5 +241,8 @@ def test_the_trial_and_a_unit_both_avoid_crun_under_apparmor(cluster: Cluster) -
 
     host.write("/etc/containers/containers.conf.d/own.conf", '[engine.runtimes]\ncrun = ["/bin/false"]\n')
     expect(host, container="ok")
-    host.run(["rm", "/etc/apparmor.d/crun"])
+    host.write("/etc/containers/containers.conf.d/sandbox.conf",
+               '[engine]\nruntime = "box"\n[engine.runtimes]\nbox = ["/bin/false"]\n')
+    expect(host, container="warning")
+    host.run(["rm", "/etc/containers/containers.conf.d/sandbox.conf", "/etc/apparmor.d/crun"])
     expect(host, container="warning")

@@ -363,7 +363,9 @@ static void avoid_crun(struct unit_file *file)
     if (!xfleet_is_true(locks))
         return;
     UNIT_OPTION_FOREACH (option, file, "Container", NULL)
-        if (str_has_suffix(option->name, "Args") && strstr(option->value, "--runtime") != NULL)
+        if (streq(option->name, "ContainersConfModule") ||
+            (str_has_suffix(option->name, "Args") &&
+             (strstr(option->value, "--runtime") != NULL || strstr(option->value, "--module") != NULL)))
             return;
     add(file, "Container", "PodmanArgs", PODMAN_RUNC_FLAG);
 }

@@ -261,6 +261,7 @@ static void only_no_new_privileges_avoids_crun(void **state)
         {WEB "NoNewPrivileges=true\nNoNewPrivileges=false\n", true, false},
         {WEB "NoNewPrivileges=true\nGlobalArgs=--runtime=kata\n", true, false},
         {WEB "NoNewPrivileges=true\nPodmanArgs=--runtime crun\n", true, false},
+        {WEB "NoNewPrivileges=true\nContainersConfModule=kata.conf\n", true, false},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
