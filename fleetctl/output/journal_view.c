@@ -3,6 +3,7 @@
 
 #include "fleetctl/output/journal_view.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -91,6 +92,7 @@ static void add_piece(struct lines *lines, const json_t *json, const struct log_
         GROW(lines->items, lines->capacity, lines->count + 1);
         lines->items[lines->count++] = (struct line){.entry = json, .priority = log_priority_of(entry)};
     }
+    assert(lines->items != NULL && index < lines->count);
     line = &lines->items[index];
     strbuf_add_bytes(&line->bytes, entry->message, entry->size);
     line->piece_count++;

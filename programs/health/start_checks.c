@@ -203,7 +203,10 @@ static bool lives_until(const struct container *c, uint64_t end_ms)
 
         if (poll(&(struct pollfd){.fd = c->main_fd, .events = POLLIN}, 1, (int)MIN(left_ms, LOOK_MAX_MS)) > 0)
             return false;
-        if (c->main_fd < 0 && !streq((id = container_id(c->main_pid)) ?: "", c->id))
+        if (c->main_fd >= 0)
+            continue;
+        id = container_id(c->main_pid);
+        if (!streq(id ?: "", c->id))
             return false;
     } while (now_ms() < end_ms);
     return true;

@@ -41,6 +41,7 @@ static void read_line(struct lease_stops *stops, const char *line)
     struct lease_stop stop = {.unit = unit};
     unsigned state, keeper_failed;
 
+    /* NOLINTNEXTLINE(cert-err34-c): only fleet writes the file. */
     if (sscanf(line, "%256s %" SCNu64 " %" SCNu64 " %" SCNu64 " %u %u", unit, &stop.began_wall_ms,
                &stop.began_ms, &stop.duration_ms, &state, &keeper_failed) != 6 ||
         state >= LEASE_STOP_STATE_COUNT)

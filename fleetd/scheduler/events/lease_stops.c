@@ -76,14 +76,13 @@ size_t scheduler_note_lease_stops(struct scheduler *scheduler, const char *machi
     find_events(scheduler_queued_events(scheduler), machine_id, message->stops, count, is_queued);
     for (size_t i = 0; i < count; i++) {
         Fleet__LeaseStop *stop = message->stops[i];
+        const bool lacks_event = !is_recorded[i] && is_valid(scheduler, stop);
 
-        if (is_recorded[i] || !is_valid(scheduler, stop))
-            ret_noted[noted++] = stop;
-        else if (is_queued[i] || is_repeated(message->stops, i))
+        if (lacks_event && (is_queued[i] || is_repeated(message->stops, i)))
             continue;
-        else if (scheduler_admit_events(scheduler, stop->unit, machine_id, 1, false))
+        if (lacks_event && scheduler_admit_events(scheduler, stop->unit, machine_id, 1, false))
             queue_event(scheduler, machine_id, stop);
-        else /* It is counted as omitted. */
+        else /* An event that is not admitted is counted as omitted. */
             ret_noted[noted++] = stop;
     }
     return noted;

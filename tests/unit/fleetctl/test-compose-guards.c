@@ -683,7 +683,7 @@ static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret,
     if (streq(path, "level"))
         *ret = json_pack("{s:i}", "level", 15);
     else if (applied == NULL) /* The first command meets an empty cluster. */
-        *ret = NULL;
+        *ret = NULL;          /* NOLINT(bugprone-branch-clone): some paths outlast destroyed units. */
     else if (str_has_prefix(path, "status/"))
         *ret = json_pack("{s:[{s:b}]}", "machines", "volumeIsEmpty", current->is_empty);
     else if (str_has_prefix(path, "homes?"))
@@ -694,8 +694,6 @@ static int get(struct ctl *ctl, const char *path, const char *key, json_t **ret,
         *ret = get_services();
     else if (streq(path, "machines"))
         *ret = get_machines();
-    else if (streq(path, "level"))
-        *ret = json_pack("{s:i}", "level", 15);
     else if (current->is_destroyed)
         *ret = NULL;
     else if (streq(path, "applications"))
