@@ -33,7 +33,7 @@ static bool names_other_runtime(const char *path)
     return false;
 }
 
-/* That may be a sandbox, such as gVisor. */
+/* Whether containers.conf selects a runtime other than crun. That runtime may be a sandbox like gVisor. */
 static bool has_own_runtime(void)
 {
     _cleanup_(closedirp) DIR *dir = opendir(CONFIGURATION ".d");

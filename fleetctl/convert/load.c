@@ -76,8 +76,8 @@ static const char *ask_docker(struct project *p, const struct strlist *arguments
     return r == 0 ? project_keep(p, strbuf_take(&output)) : NULL;
 }
 
-/* Ignored files count as untracked. The checkout may be somebody else's, so its configuration runs nothing.
- */
+/* Files that match .gitignore count as untracked. The repository may be untrusted, so git runs without its
+ * fsmonitor hook and without any transport protocol. */
 static int count_untracked(const char *path)
 {
     static const char *const environment[] = {"GIT_ALLOW_PROTOCOL=", NULL};

@@ -27,7 +27,7 @@ struct input_request {
     const unsigned *port_keys;     /* Of the ports that AllPorts=yes needs on the host (units/service.h). */
     size_t port_key_count;
     enum translation translation;
-    bool prefers_runc; /* AppArmor has a profile for crun, and the host has runc. */
+    bool prefers_runc; /* The result of podman_prefers_runc(). */
 };
 
 struct input_file {

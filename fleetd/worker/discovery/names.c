@@ -350,8 +350,8 @@ static void note_forwarded(struct names *names, const char *address)
         tell_clients(names, name);
 }
 
-/* Sends fleet-forward the record if it is to serve an address that it does not watch yet. Returns whether
- * that is so. */
+/* Sends the record to fleet-forward, unless fleet-forward already watches the record's service address.
+ * Returns whether the record was sent. */
 static bool offer(const struct names *names, const struct name *name)
 {
     const char *address = name->is_needed && name->exists ? name->name : name->address;
