@@ -9,4 +9,7 @@ enum legacy_rule {
     LEGACY_PREPARE = 1, /* ExecPrepare= gets neither the unit's sandbox nor the host's drop-ins. */
     LEGACY_FILES = 2,   /* The service may write to its files, and shares its mounts with the host. */
     LEGACY_ALL = LEGACY_PREPARE | LEGACY_FILES,
+    /* Of a revision from before feature level 15: a host may run its own file of the unit's name instead.
+     * Machines get ShareUnit.refuses_host_file for its absence, which an older leader cannot send. */
+    LEGACY_HOST_FILE = 4,
 };

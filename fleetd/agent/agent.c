@@ -142,6 +142,7 @@ static void want_one(struct agent *agent, const Fleet__ShareUnit *wanted)
     unit->token = wanted->token;
     unit->stop_ms = wanted->stop_ms;
     unit->legacy = wanted->legacy;
+    unit->loaded.refuses_host_file = wanted->refuses_host_file;
     unit->named_batch = agent->batch;
     strlist_done(&unit->jobs);
     for (size_t i = 0; i < wanted->n_jobs; i++) {

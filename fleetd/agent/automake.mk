@@ -110,6 +110,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/systemd/journal_fields.c fleetd/agent/systemd/journal_fields.h \
 	fleetd/agent/systemd/jobs.c fleetd/agent/systemd/jobs.h \
 	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
+	fleetd/agent/systemd/loaded_file.c fleetd/agent/systemd/loaded_file.h \
 	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
 	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
 	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h \

@@ -12,6 +12,7 @@
 #include "fleetd/agent/containers/late_start.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/credentials/grant.h"
+#include "fleetd/agent/files/claim.h"
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/health/serving.h"
@@ -33,6 +34,7 @@
 #include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/jobs.h"
 #include "fleetd/agent/systemd/link.h"
+#include "fleetd/agent/systemd/loaded_file.h"
 #include "fleetd/agent/systemd/states.h"
 #include "fleetd/agent/systemd/unload.h"
 
@@ -140,6 +142,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     serving_fill_report(agent, message);
     urls_fill_report(agent, unit, &report);
     state_check_fill_report(unit, &report);
+    loaded_file_fill_report(unit, &report);
     prepare_fill_report(unit, message);
     each(message, data);
 }
@@ -176,7 +179,8 @@ static bool do_start(struct agent *agent, struct local_unit *unit)
     struct err err = {0};
     int r;
 
-    if (agent_runs_add_missed_success(agent, unit))
+    if (agent_runs_add_missed_success(agent, unit) || !agent_claim_start(agent, unit) ||
+        !loaded_file_prepare_start(unit))
         return true;
     r = agent_edit_undo(agent, unit, &err);
     if (r < 0)
@@ -293,7 +297,7 @@ static bool is_gone(const struct local_unit *unit)
 {
     return unit->desired == AGENT_DESIRED_ABSENT && unit->written == NULL && !unit->file.is_missing &&
            !unit->work.busy && unit->work.retry_at_ms == 0 && unit->pending == NULL && unit->surge == NULL &&
-           unit->cleanup == NULL;
+           unit->cleanup == NULL && !unit->loaded.is_pending;
 }
 
 static void reports_flush(struct agent *agent)
@@ -305,7 +309,7 @@ static void reports_flush(struct agent *agent)
 
         next = unit->work.unreported_next;
         if (!gone && (!unit->state.known || unit->error.is_pending || unit->exit.is_pending ||
-                      systemd_runs_is_asked(unit)))
+                      systemd_runs_is_asked(unit) || !loaded_file_review(agent, unit)))
             continue; /* Its states or the reason of its error will follow. */
         serving_review(agent, unit);
         urls_review(agent, unit);

@@ -73,6 +73,7 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
     free(unit->exit.cause);
     free(unit->state.skipped);
     free(unit->watch);
+    free(unit->loaded.host_file);
     free(unit->timer.starts);
     free(unit);
 }

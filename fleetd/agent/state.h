@@ -156,6 +156,17 @@ struct unit_claim {
     bool is_same; /* The host's unit has the same content. */
 };
 
+/* The file from which systemd has begun the unit's latest run (systemd/loaded_file.c). */
+struct unit_loaded_file {
+    bool refuses_host_file; /* As in the assignment. */
+    char *host_file;        /* NULL: it is the cluster's, or has the same content. */
+    uint64_t run;           /* About which systemd was asked last. */
+    bool was_asked;         /* Since fleetd began. */
+    bool is_pending;        /* The answer is on its way: the unit's report waits. */
+    bool judges_start;      /* The next run comes from the agent's start of a revision that refuses. */
+    bool has_failed;        /* That run has come from 'host_file'. */
+};
+
 /* Earlier files of the unit, whose processes may still run (prepare/tokens.c). */
 struct unit_retired {
     struct strlist tokens;
@@ -268,6 +279,7 @@ struct local_unit {
     struct unit_on_disk file;
     struct unit_edits edits;
     struct unit_claim claim;
+    struct unit_loaded_file loaded;
 
     struct run_watch *watch;    /* Of a service that has runs (systemd_runs.h); NULL: it has none. */
     recorder_done *on_recorded; /* The job waits for its recorder (recorder.h); NULL: it does not. */

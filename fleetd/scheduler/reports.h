@@ -14,6 +14,7 @@
 /* Limits on what is kept of a report: a machine may be compromised. Longer texts are cut. */
 #define REPORT_WORD_MAX  64u   /* Bytes of a state, a hash or a result: systemd's words are shorter. */
 #define REPORT_EXIT_MAX  160u  /* Bytes of the way in which a process has ended. */
+#define REPORT_PATH_MAX  320u  /* Bytes of the path of a unit file. */
 #define REPORT_ERROR_MAX 4096u /* Bytes of an error message. */
 
 /* The run of a job, or of a service that a timer starts. Times are of the machine's clock; 0: unknown. */
@@ -45,6 +46,7 @@ struct report_details {
     char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
     char *warning;              /* About its container, for people; or "". */
     char *refused;              /* As in UnitReport. */
+    char *host_file;            /* As in UnitReport. */
     char *serving_fault;        /* Why the active copy does not serve, or "". */
     struct reported_ports ports;
     char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
@@ -62,7 +64,7 @@ struct report_details {
 #define REPORT_NO_DETAILS                                                                               \
     {                                                                                                   \
         .preparing = "", .last_exit = "", .absent_credentials = "", .warning = "", .serving_fault = "", \
-        .refused = ""                                                                                   \
+        .refused = "", .host_file = ""                                                                  \
     }
 
 /* A text or number with the name of a field of UnitReport has a row in reports.c, also in the details. The

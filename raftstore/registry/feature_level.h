@@ -168,6 +168,8 @@
 #define FEATURE_LEVEL_RELEASE_RECORD 15u
 /* AllPorts= and WaitsFor=. */
 #define FEATURE_LEVEL_REACH 15u
+/* A new revision fails on a host whose systemd prefers another file (legacy.h). */
+#define FEATURE_LEVEL_HOST_FILES 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -655,14 +655,15 @@ def test_an_alias_on_the_host_never_runs_instead(cluster: Cluster) -> None:
 
 
 @lab_test(tier="ci")
-def test_an_administrators_version_of_a_unit(cluster: Cluster) -> None:
-    """It takes precedence on its host, as a whole file or a drop-in."""
+def test_a_disabled_file_of_the_host_never_runs_instead(cluster: Cluster) -> None:
     one = cluster.hosts[0]
-    one.write("/etc/systemd/system/mine.service", "[Service]\nExecStart=/bin/sleep 1002\n")
-    start(cluster, {"mine.service": f"[Service]\n{RUN}[X-Fleet]\nMachineID={one.machine_id}\n"})
-    assert one.read(f"/proc/{one.main_pid('mine.service')}/cmdline") == "/bin/sleep\0" "1002\0"
+    path = "/etc/systemd/system/mine.service"
+    one.write(path, "[Service]\nExecStart=/bin/sleep 1002\n")
+    [unit] = write(cluster, {"mine.service": f"[Service]\n{RUN}[X-Fleet]\nMachineID={one.machine_id}\n"})
+    refused(cluster, one, FAILED, f"{path}, which systemd prefers: remove that file", "start", unit)
+    assert not one.is_active("mine.service")
     destroy(cluster, "mine.service")
-    one.run(["rm", "/etc/systemd/system/mine.service"])
+    one.run(["rm", path])
 
 
 @lab_test(tier="ci")

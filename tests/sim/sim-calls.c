@@ -195,6 +195,8 @@ static bool answer_for_any(const struct systemd *systemd, const char *property, 
         sim_message_add_text(reply, "loaded");
     else if (streq(property, "Type"))
         sim_message_add_text(reply, systemd->tries_job ? "oneshot" : "simple");
+    else if (streq(property, "FragmentPath"))
+        sim_message_add_text(reply, "");
     else if (streq(property, "RuntimeDirectoryPreserve"))
         sim_message_add_text(reply, "no");
     else if (streq(property, "NFileDescriptorStore") || streq(property, "RefuseManualStart"))

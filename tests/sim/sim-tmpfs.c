@@ -223,6 +223,11 @@ void host_unit_done(struct host_unit *host_unit)
 {
 }
 
+bool host_unit_is_at(const char *path)
+{
+    return false;
+}
+
 bool host_unit_is_same(const char *path, const struct unit_file *file)
 {
     return false;

@@ -26,25 +26,30 @@ static void refuse(struct agent *agent, struct local_unit *unit, const char *why
     agent_unit_fail(agent, unit, "load", why);
 }
 
+/* The caller owns the text. */
+static char *explain(const struct local_unit *unit, const struct host_unit *host_unit)
+{
+    if (host_unit->masked)
+        return xasprintf("it is masked on this host until the next boot (systemctl unmask --runtime %s)",
+                         unit->name);
+    if (host_unit->wins && host_unit->alias)
+        return xasprintf(
+            "on this host, %s makes this name an alias of another unit: give yours another name, "
+            "or remove the alias with systemctl disable %s",
+            host_unit->path, unit->name);
+    if (host_unit->wins)
+        return xasprintf("this host has a unit of this name already, %s, which systemd prefers: remove that "
+                         "file, or give yours another name",
+                         host_unit->path);
+    return xasprintf("this host has a unit of this name already, %s: give yours another name, or set "
+                     "OverrideHostUnit=yes in [X-Fleet] to override the host's",
+                     host_unit->path);
+}
+
 static void refuse_beside(struct agent *agent, struct local_unit *unit, const struct host_unit *host_unit)
 {
-    _cleanup_(freep) char *why = NULL;
+    _cleanup_(freep) char *why = explain(unit, host_unit);
 
-    if (host_unit->masked)
-        why = xasprintf("it is masked on this host until the next boot (systemctl unmask --runtime %s)",
-                        unit->name);
-    else if (host_unit->wins && host_unit->alias)
-        why = xasprintf("on this host, %s makes this name an alias of another unit: give yours another name, "
-                        "or remove the alias with systemctl disable %s",
-                        host_unit->path, unit->name);
-    else if (host_unit->wins)
-        why = xasprintf("this host has a unit of this name already, %s, which systemd prefers: remove that "
-                        "file, or give yours another name",
-                        host_unit->path);
-    else
-        why = xasprintf("this host has a unit of this name already, %s: give yours another name, or set "
-                        "OverrideHostUnit=yes in [X-Fleet] to override the host's",
-                        host_unit->path);
     /* The states so far are those of the host's unit. */
     agent_unit_set_inactive(agent, unit);
     agent_unit_forget_load_state(unit);
@@ -62,6 +67,8 @@ static bool gives_way(struct agent *agent, struct local_unit *unit, const struct
     if (host_unit->wins && host_unit->alias) /* systemd would run the other unit, under that unit's name. */
         return false;
     unit->claim.is_same = host_unit_is_same(host_unit->path, revision_file(unit->wanted));
+    if (!unit->claim.is_same && host_unit->wins && unit->loaded.refuses_host_file)
+        return false;
     if (!unit->claim.is_same && (host_unit->wins || !overrides(unit)) &&
         (host_unit->used || host_unit->masked || up))
         return false;
@@ -70,6 +77,30 @@ static bool gives_way(struct agent *agent, struct local_unit *unit, const struct
         agent_unit_save_record(agent, unit);
     }
     return true;
+}
+
+/* For a unit that is here already: whether systemd would run this revision, or it need not. systemd refuses
+ * a masked unit by itself. */
+static bool keeps_claim(struct agent *agent, struct local_unit *unit, struct revision *revision)
+{
+    _cleanup_(freep) char *why = NULL;
+    struct host_unit host_unit;
+
+    if (!unit->loaded.refuses_host_file || revision == NULL || agent->links == NULL)
+        return true;
+    host_unit = host_unit_find(agent->links, agent->directory, unit->name, agent->user);
+    if (host_unit.path != NULL && host_unit.wins && !host_unit.masked &&
+        !host_unit_is_same(host_unit.path, revision_file(revision)))
+        why = explain(unit, &host_unit);
+    host_unit_done(&host_unit);
+    if (why != NULL)
+        refuse(agent, unit, why);
+    return why == NULL;
+}
+
+bool agent_claim_start(struct agent *agent, struct local_unit *unit)
+{
+    return keeps_claim(agent, unit, unit->written);
 }
 
 bool agent_claim(struct agent *agent, struct local_unit *unit)
@@ -83,7 +114,7 @@ bool agent_claim(struct agent *agent, struct local_unit *unit)
     }
     if (unit->written != NULL || (unit->file.is_missing && !unit->record.displaced) || unit->wanted == NULL ||
         agent->links == NULL)
-        return true;
+        return keeps_claim(agent, unit, unit->wanted);
     if (unit_name_is_own(
             unit->name)) { /* An older fleet has stored it: that fleet had no unit of this name. */
         refuse(agent, unit, "the unit of this name is fleet's own on this host: give yours another name");

@@ -178,6 +178,13 @@ void host_unit_done(struct host_unit *host_unit)
     free(TAKE_PTR(host_unit->path));
 }
 
+bool host_unit_is_at(const char *path)
+{
+    struct stat st;
+
+    return lstat(path, &st) == 0;
+}
+
 bool host_unit_is_same(const char *path, const struct unit_file *file)
 {
     _cleanup_(unit_file_freep) struct unit_file *theirs = NULL;

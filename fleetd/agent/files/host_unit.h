@@ -29,6 +29,9 @@ bool host_unit_search_path(bool user, struct strlist *ret);
 struct host_unit host_unit_find(const char *links, const char *directory, const char *name, bool user);
 void host_unit_done(struct host_unit *host_unit);
 
+/* Whether there is a file or a link at 'path'. */
+bool host_unit_is_at(const char *path);
+
 /* Whether the file at 'path' differs from 'file', which may be NULL, at most in [X-Fleet]. */
 bool host_unit_is_same(const char *path, const struct unit_file *file);
 

@@ -363,6 +363,8 @@ void agent_unit_removed(struct agent *agent, struct local_unit *unit)
     unit->file.has_environment = false;
     unit->dropin = (struct agent_dropin){0};
     unit->claim.is_same = false;
+    free(TAKE_PTR(unit->loaded.host_file));
+    unit->loaded.has_failed = unit->loaded.was_asked = false;
     unit->record = (struct agent_record){.displaced = unit->record.displaced};
     agent_records_note(&agent->records, unit->name, unit->record.displaced ? &unit->record : NULL);
     agent_log(unit->name, LOG_INFO, "removed");

@@ -161,6 +161,7 @@ static Fleet__ShareUnit with_present_revision(const struct local_unit *unit, con
     present.text.len = 0;
     present.stop_ms = unit->dropin.stop_ms;
     present.legacy = unit->legacy;
+    present.refuses_host_file = unit->loaded.refuses_host_file;
     present.job = unit->dropin.job > 0;
     return present;
 }

@@ -83,6 +83,7 @@ static void lost(struct agent *agent, const char *why)
         unit->job.type = AGENT_JOB_NONE;
         unit->job.id = 0;
         unit->job.is_queued = false;
+        unit->loaded.is_pending = unit->loaded.was_asked = false;
         /* The removal is repeated until the host's own unit was started. */
         if (unit->record.displaced && unit->written == NULL && unit->desired == AGENT_DESIRED_ABSENT)
             unit->file.is_missing = true;

@@ -258,6 +258,7 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     if (registry_level(store_registry(leader->store)) >= FEATURE_LEVEL_KEEP_RUNS)
         ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
     ret->legacy = registry_legacy(store_registry(leader->store), unit, part.content);
+    ret->refuses_host_file = registry_refuses_host_file(store_registry(leader->store), unit, part.content);
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
     fill_state(leader, machine_id, unit, part.requirements, ret, needs);

@@ -63,6 +63,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                            "fleetctl journal %s"},
     [PROBLEM_RUN_OVERDUE] = {"run-overdue", SEVERITY_WARNING, "a run of %s holds up its timer",
                              "fleetctl stop %s"},
+    [PROBLEM_UNIT_SHADOWED] = {"unit-shadowed", SEVERITY_WARNING, "%s runs from a file of its host",
+                               "fleetctl status %s", .needs_reports = true},
     [PROBLEM_UNIT_CONFLICT] = {"unit-conflict", SEVERITY_WARNING, "%s conflicts with another unit",
                                "fleetctl cat %s"},
     [PROBLEM_CLUSTER_UNFIT] = {"cluster-unfit", SEVERITY_WARNING, "the cluster no longer fits %s",

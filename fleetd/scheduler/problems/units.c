@@ -379,6 +379,26 @@ static void find_serving_fault(const struct registry_unit *unit, const struct ho
     }
 }
 
+/* A unit that a user has stopped runs from no file. A timer's service runs again. */
+static bool is_shadowed(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    return report != NULL && report->details->host_file[0] != '\0' &&
+           (unit->desired == UNIT_STATE_LAUNCHED || unit->timer != NULL || copy_is_up(report));
+}
+
+static void find_host_file(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const struct host *host, struct findings *out)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    if (is_shadowed(unit, report))
+        findings_add(out, PROBLEM_UNIT_SHADOWED, host->id,
+                     xasprintf("systemd runs %s instead of the cluster's file: remove that file on %s, and "
+                               "run fleetctl restart %s",
+                               report->details->host_file, scheduler_hostname(scheduler, host->id),
+                               unit->name));
+}
+
 /* Of the revision that the host is to get. It keeps an older one until that is prepared. */
 static const struct requirements *wanted_requirements(const struct scheduler *scheduler,
                                                       const struct host *host,
@@ -471,6 +491,8 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
     }
     if (has_report)
         problems_find_overdue_run(scheduler, unit, copy->host, out);
+    if (has_report)
+        find_host_file(scheduler, unit, copy->host, out);
     if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
         return;
     if (has_report)
@@ -720,7 +742,7 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
     if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL ||
-        copy_has_run(host_report(host, name)) ||
+        copy_has_run(host_report(host, name)) || is_shadowed(unit, host_report(host, name)) ||
         (home != NULL && scheduler_rival(scheduler, home) != RIVAL_NONE))
         return false;
     return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));

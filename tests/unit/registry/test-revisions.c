@@ -504,11 +504,40 @@ static void a_new_revision_is_legacy_only_if_no_machine_would_try_it(void **stat
     assert_int_equal(legacy_of(registry, WEB), 0);
 }
 
+static bool refuses_host_file(const struct registry *registry, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+
+    return registry_refuses_host_file(registry, unit, unit->content);
+}
+
+static void only_new_revisions_refuse_a_file_of_the_host(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = registry_with_level(FEATURE_LEVEL_HOST_FILES - 1);
+
+    assert_int_equal(store(registry, WEB, TEXT(1), true), 0);
+    assert_int_equal(step(registry, DONE, NULL), 0);
+    assert_false(refuses_host_file(registry, "web@1.service"));
+    set_level(registry, FEATURE_LEVEL_HOST_FILES);
+    assert_false(refuses_host_file(registry, "web@1.service"));
+    assert_int_equal(legacy_of(registry, "web@1.service"), 0);
+    assert_int_equal(store(registry, "copy.service", TEXT(1), true), 0);
+    assert_true(refuses_host_file(registry, "copy.service"));
+
+    assert_int_equal(store(registry, WEB, TEXT(2), true), 0);
+    assert_true(refuses_host_file(registry, WEB));
+    assert_false(refuses_host_file(registry, "web@1.service"));
+    assert_int_equal(step_to(registry, WEB, BACK, NULL, 1), 0);
+    assert_false(refuses_host_file(registry, WEB));
+    assert_null(registry_find_outdated(registry));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_revisions_from_before_the_sandbox_are_legacy),
         cmocka_unit_test(a_new_revision_is_legacy_only_if_no_machine_would_try_it),
+        cmocka_unit_test(only_new_revisions_refuse_a_file_of_the_host),
         cmocka_unit_test(instances_wait_for_their_step),
         cmocka_unit_test(the_last_healthy_content_comes_back),
         cmocka_unit_test(newer_content_wins),
