@@ -3,7 +3,10 @@
  * the response, or one of the numbers below.
  *
  * A query with routes is a visit of a proxy or a copy on the host. Its status is one of
- * units/health/url_response.h, and "redirected" is true if that is not the first response. */
+ * units/health/url_response.h, and "redirected" is true if that is not the first response.
+ *
+ * A query with 'tcp_proxy' has such a status, too. The host connects to the port, and sends nothing. The
+ * connection has reached an instance if a byte arrives, or if it stays open for URL_PROBE_QUIET_MS. */
 #pragma once
 
 #include <stdint.h>
@@ -12,6 +15,9 @@
 #define URL_PROBE_MIN_MS   100u   /* The least wait of a visit. */
 #define URL_PROBE_MAX_MS   60000u /* As long as the add-on's proxy lets a visitor wait. */
 #define URL_PROBE_REPLY_MS 5000u  /* Beyond the wait, for the host's reply. */
+#define URL_PROBE_QUIET_MS                                                           \
+    1500u /* A proxy must end a probe's connection sooner if it reaches no instance. \
+           */
 
 /* A proxy may let this source pass PublishAllow=. Only a process of the host can use it. */
 #define URL_PROBE_SOURCE "127.70.76.84"

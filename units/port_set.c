@@ -58,7 +58,7 @@ static uint32_t behind_same_urls(const struct requirements *before, uint32_t ser
         for (size_t j = 0; j < after->publish.count; j++) {
             const struct published_url *old = &before->publish.urls[i], *new = &after->publish.urls[j];
 
-            if (streq(old->name, new->name) && streq(old->path, new->path) &&
+            if (published_urls_have_same_place(old, new) &&
                 (served & port_set_of_url(old, &before->service)) != 0)
                 set |= port_set_of_url(new, &after->service);
         }

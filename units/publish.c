@@ -4,6 +4,7 @@
 #include "units/publish.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <string.h>
@@ -62,14 +63,35 @@ static const char *check_path(const char *path)
     return NULL;
 }
 
+static const char *read_tcp_url(const char *name, struct published_url *ret)
+{
+    const char *colon = strrchr(name, ':');
+
+    if (colon == NULL || colon[1] == '0' ||
+        !text_number(colon + 1, strchr(colon, '\0'), UINT16_MAX, &ret->entry_port))
+        return "expected a name and a port from 1 to 65535, without a path, as in "
+               "`Publish=tcp://git.example.com:2222`";
+    if (ret->entry_port == 80 || ret->entry_port == 443)
+        return "the proxies serve HTTP on the ports 80 and 443: choose another port";
+    ret->name = to_lower(xstrndup(name, (size_t)(colon - name)));
+    ret->path = xstrdup("/");
+    if (strpbrk(ret->name, "*:") != NULL)
+        return "expected a DNS name, not a wildcard or an IP address";
+    return check_name(ret->name);
+}
+
 static const char *read_url(const char *text, struct published_url *ret)
 {
     const char *name, *path;
     size_t size;
 
+    if (str_has_prefix(text, PUBLISH_TCP_PREFIX))
+        return read_tcp_url(text + strlen(PUBLISH_TCP_PREFIX), ret);
+    if (str_has_prefix(text, "udp://"))
+        return "the proxies do not forward UDP: let the unit listen on its own host";
     ret->is_https = str_has_prefix(text, "https://");
     if (!ret->is_https && !str_has_prefix(text, "http://"))
-        return "expected a URL that begins with https:// or http://";
+        return "expected a URL that begins with https://, http:// or tcp://";
     name = strchr(text, '/') + 2;
     path = strchrnul(name, '/');
     size = strlen(path) - str_has_suffix(path, "/");
@@ -81,9 +103,8 @@ static const char *read_url(const char *text, struct published_url *ret)
 static const char *check_addition(const struct publish_rules *rules, const struct published_url *url)
 {
     for (size_t i = 0; i < rules->count; i++)
-        if (rules->urls[i].is_https == url->is_https && streq(rules->urls[i].name, url->name) &&
-            streq(rules->urls[i].path, url->path))
-            return "the URL is published twice";
+        if (rules->urls[i].is_https == url->is_https && published_urls_have_same_place(&rules->urls[i], url))
+            return url->entry_port != 0 ? "the port is published twice" : "the URL is published twice";
     if (rules->count == PUBLISHED_URLS_MAX)
         return "a unit publishes at most " TEXT_OF_VALUE(PUBLISHED_URLS_MAX) " URLs";
     return NULL;
@@ -106,12 +127,18 @@ static void remove_urls(struct publish_rules *rules)
 /* Takes over the texts of 'url'. */
 static const char *add_url(struct publish_rules *rules, struct published_url *url, const char *fault)
 {
+    const bool is_http = url->entry_port == 0 && url->redirect == NULL;
+    size_t index = rules->count;
+
     if (fault != NULL || (fault = check_addition(rules, url)) != NULL) {
         url_done(url);
         return fault;
     }
     GROW(rules->urls, rules->capacity, rules->count + 1);
-    rules->urls[rules->count++] = *url;
+    for (; is_http && index > 0 && rules->urls[index - 1].entry_port != 0; index--)
+        rules->urls[index] = rules->urls[index - 1];
+    rules->urls[index] = *url;
+    rules->count++;
     return NULL;
 }
 
@@ -131,13 +158,17 @@ const char *publish_parse(struct requirements *r, const char *value)
         why = "expected one URL and at most one port name, as in `Publish=https://example.com/api admin`";
     else
         why = read_url(words.items[0], &url);
+    if (url.entry_port != 0 && r->era < REQUIREMENTS_REACH)
+        r->era = REQUIREMENTS_REACH;
     return add_url(&r->publish, &url, why);
 }
 
 /* ---- PublishAllow= and PublishPassword= ---- */
 
-static const char *const rule_words[PROXY_RULE_COUNT] = {
-    [PROXY_RULE_ALLOW] = "allow", [PROXY_RULE_PASSWORD] = "password", [PROXY_RULE_REDIRECT] = "redirect"};
+static const char *const rule_words[PROXY_RULE_COUNT] = {[PROXY_RULE_ALLOW] = "allow",
+                                                         [PROXY_RULE_PASSWORD] = "password",
+                                                         [PROXY_RULE_REDIRECT] = "redirect",
+                                                         [PROXY_RULE_TCP] = "tcp"};
 
 const char *proxy_rule_word(enum proxy_rule rule)
 {
@@ -150,6 +181,7 @@ const char *proxy_rule_option(enum proxy_rule rule)
                                                           [PROXY_RULE_PASSWORD] = "PublishPassword",
                                                           [PROXY_RULE_REDIRECT] = "PublishRedirect"};
 
+    assert(options[rule] != NULL);
     return options[rule];
 }
 
@@ -298,7 +330,8 @@ static const struct published_url *find_target(const struct publish_rules *rules
     const struct published_url *found = NULL;
 
     for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++)
-        if (url->redirect == NULL && url->name[0] != '*' && streq(url->name, name ?: rules->urls[0].name) &&
+        if (url->redirect == NULL && url->entry_port == 0 && url->name[0] != '*' &&
+            streq(url->name, name ?: rules->urls[0].name) &&
             (found == NULL || url->is_https > found->is_https))
             found = url;
     return found;
@@ -313,7 +346,7 @@ static const char *add_redirect(struct publish_rules *rules, const char *line)
     const char *fault = NULL;
 
     if (to == NULL)
-        return "its target must be a name of the unit's `Publish=`, and no wildcard";
+        return "its target must be a name of the unit's `Publish=` with HTTP, and no wildcard";
     url =
         (struct published_url){.is_https = to->is_https,
                                .name = !streq(word, "www")                ? xstrdup(word)
@@ -323,7 +356,7 @@ static const char *add_redirect(struct publish_rules *rules, const char *line)
                                .port_name = xstrdup(to->port_name),
                                .redirect = xasprintf("%s://%s", to->is_https ? "https" : "http", to->name)};
     for (size_t i = 0; i < rules->count; i++)
-        if (streq(rules->urls[i].name, url.name) &&
+        if (rules->urls[i].entry_port == 0 && streq(rules->urls[i].name, url.name) &&
             (streq(rules->urls[i].path, "/") || streq(url.name, to->name)))
             fault = "the unit publishes or redirects that name already";
     return add_url(rules, &url, fault ?: check_name(url.name));
@@ -361,20 +394,24 @@ unsigned publish_rules_used(const struct publish_rules *rules)
 
     for (size_t i = 0; i < rules->guard_count; i++)
         used |= 1u << rules->guards[i].kind;
+    for (size_t i = 0; i < rules->count; i++)
+        used |= rules->urls[i].entry_port != 0 ? 1u << PROXY_RULE_TCP : 0;
     return used;
 }
 
-static bool is_within(const char *path, const char *parent)
+/* A TCP connection has neither a path nor a login that a proxy could read. */
+static bool guards_url(const struct publish_guard *guard, const struct published_url *url)
 {
-    const size_t size = streq(parent, "/") ? 0 : strlen(parent);
-
-    return strncasecmp(path, parent, size) == 0 && (path[size] == '/' || path[size] == '\0');
+    if (url->entry_port != 0)
+        return guard->kind == PROXY_RULE_ALLOW && streq(guard->path, "/");
+    return published_path_is_within(guard->path, url->path) ||
+           published_path_is_within(url->path, guard->path);
 }
 
 static bool guards_a_url(const struct publish_rules *rules, const struct publish_guard *guard)
 {
-    for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++)
-        if (url->redirect == NULL && (is_within(guard->path, url->path) || is_within(url->path, guard->path)))
+    for (size_t i = 0; i < publish_own_count(rules); i++)
+        if (guards_url(guard, &rules->urls[i]))
             return true;
     return false;
 }
@@ -385,13 +422,22 @@ int publish_check_rules(const struct publish_rules *rules, const struct notation
 
     if (fault != NULL)
         return notation_refuse(notation, err, "`PublishRedirect=`: %s", fault);
-    for (size_t i = 0; i < rules->guard_count && rules->count > 0; i++)
-        if (!guards_a_url(rules, &rules->guards[i]))
-            return notation_refuse(
-                notation, err,
-                "`%s=%s` protects nothing, because no `Publish=` of the unit has that path: write the "
-                "whole path, as in the URL",
-                proxy_rule_option(rules->guards[i].kind), rules->guards[i].path);
+    for (size_t i = 0; i < rules->guard_count && rules->count > 0; i++) {
+        const struct publish_guard *guard = &rules->guards[i];
+
+        if (guards_a_url(rules, guard))
+            continue;
+        if (rules->urls[0].entry_port != 0)
+            return notation_refuse(notation, err,
+                                   "`%s=` protects nothing, because the unit publishes only TCP ports: use "
+                                   "`PublishAllow=` without a path",
+                                   proxy_rule_option(guard->kind));
+        return notation_refuse(
+            notation, err,
+            "`%s=%s` protects nothing, because no `Publish=` of the unit has that path: write the "
+            "whole path, as in the URL",
+            proxy_rule_option(guard->kind), guard->path);
+    }
     return 0;
 }
 
@@ -412,17 +458,83 @@ void publish_done(struct publish_rules *rules)
     *rules = (struct publish_rules){0};
 }
 
+const char *published_url_scheme(const struct published_url *url)
+{
+    if (url->entry_port != 0)
+        return "tcp";
+    return url->is_https ? "https" : "http";
+}
+
 char *published_url_text(const struct published_url *url)
 {
-    return xasprintf("%s://%s%s", url->is_https ? "https" : "http", url->name,
+    if (url->entry_port != 0)
+        return xasprintf(PUBLISH_TCP_PREFIX "%s:%u", url->name, url->entry_port);
+    return xasprintf("%s://%s%s", published_url_scheme(url), url->name,
                      streq(url->path, "/") ? "" : url->path);
+}
+
+char *published_url_key(const struct published_url *url)
+{
+    return url->entry_port != 0 ? xasprintf(":%u", url->entry_port) : xstrdup(url->name);
+}
+
+char *published_url_place(const struct published_url *url)
+{
+    _cleanup_(freep) char *key = published_url_key(url);
+
+    return xasprintf("%s%s", key, url->path);
+}
+
+bool published_urls_have_same_place(const struct published_url *a, const struct published_url *b)
+{
+    if (a->entry_port != 0 || b->entry_port != 0)
+        return a->entry_port == b->entry_port;
+    return streq(a->name, b->name) && streq(a->path, b->path);
+}
+
+size_t publish_own_count(const struct publish_rules *rules)
+{
+    size_t count = 0;
+
+    while (count < rules->count && rules->urls[count].redirect == NULL)
+        count++;
+    return count;
+}
+
+const struct published_url *publish_find_entry_port(const struct publish_rules *rules, unsigned port)
+{
+    assert(port != 0);
+    for (size_t i = 0; i < rules->count; i++)
+        if (rules->urls[i].entry_port == port)
+            return &rules->urls[i];
+    return NULL;
+}
+
+/* The first of several ports is no default, because a wrong guess could open a database to the internet. */
+static unsigned default_tcp_port(const struct published_url *url, const struct service_rules *service)
+{
+    unsigned only = 0;
+
+    if (service_names_port(service, url->entry_port, false))
+        return url->entry_port;
+    for (size_t i = 0; i < service->port_count; i++) {
+        if (!service->ports[i].udp && only != 0 && only != service->ports[i].port)
+            return 0;
+        only = service->ports[i].udp ? only : service->ports[i].port;
+    }
+    return only;
 }
 
 unsigned published_url_port(const struct published_url *url, const struct service_rules *service)
 {
     const bool is_named = url->port_name[0] != '\0';
-    unsigned first = 0;
+    unsigned first = 0, number;
 
+    if (url->entry_port != 0 && !is_named)
+        return default_tcp_port(url, service);
+    if (url->entry_port != 0 &&
+        text_number(url->port_name, strchr(url->port_name, '\0'), UINT16_MAX, &number))
+        return service_names_port(service, number, false) ? number : 0;
     for (size_t i = 0; i < service->port_count; i++) {
         const struct announced_port *port = &service->ports[i];
 
@@ -440,11 +552,16 @@ int publish_check(const struct requirements *r, struct err *err)
         const struct published_url *url = &r->publish.urls[i];
         _cleanup_(freep) char *text = published_url_text(url);
 
-        if (published_url_port(url, &r->service) == 0)
-            return notation_refuse(
-                r->notation, err,
-                "`Publish=%s`: the unit announces no TCP port%s%.32s; add `Announce=NAME:PORT`", text,
-                url->port_name[0] != '\0' ? " named " : "", url->port_name);
+        if (published_url_port(url, &r->service) != 0)
+            continue;
+        if (url->entry_port != 0 && url->port_name[0] == '\0' && r->service.port_count > 1)
+            return notation_refuse(r->notation, err,
+                                   "`Publish=%s`: the unit announces several ports; write the name or number "
+                                   "of a TCP port behind the URL",
+                                   text);
+        return notation_refuse(
+            r->notation, err, "`Publish=%s`: the unit announces no TCP port%s%.32s; add `Announce=NAME:PORT`",
+            text, url->port_name[0] != '\0' ? " named " : "", url->port_name);
     }
     return 0;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The option Publish= of [X-Fleet] and its rules: the URLs under which the entry hosts serve a unit's
- * service, and to whom. Plain data: raftstore/registry/route_table.h makes the route table of it.
+ * service, and to whom. A URL may also be a TCP port. Plain data: raftstore/registry/route_table.h makes the
+ * route table of it.
  *
  * Proxies rely on the characters: a name has only "a-z0-9.-", after an optional "*.", and a path has only
  * "A-Za-z0-9/._~-". */
@@ -18,20 +19,27 @@
 
 #define PUBLISH_PASSWORD_PREFIX "publish.password." /* Of the credentials of PublishPassword=. */
 
+#define PUBLISH_TCP_PREFIX "tcp://"
+/* Before "PORT:UNIT", in a query for a host's credentials: whether another program than UNIT listens there.
+ */
+#define PORT_QUERY_PREFIX "port:"
+
 /* What a proxy must know beyond plain routes. */
 enum proxy_rule {
     PROXY_RULE_ALLOW,
     PROXY_RULE_PASSWORD,
     PROXY_RULE_REDIRECT,
+    PROXY_RULE_TCP,
     PROXY_RULE_COUNT,
 };
 
 struct published_url {
     bool is_https;
-    char *name;      /* In lower case. */
-    char *path;      /* "/", or a path without a "/" at its end. */
-    char *port_name; /* "": none is given. */
-    char *redirect;  /* Of PublishRedirect=: "SCHEME://NAME", where visitors are sent. Otherwise NULL. */
+    unsigned entry_port; /* Of tcp://NAME:PORT, whose path is "/". 0: the URL has HTTP. */
+    char *name;          /* In lower case. */
+    char *path;          /* "/", or a path without a "/" at its end. */
+    char *port_name;     /* "": none is given. */
+    char *redirect;      /* Of PublishRedirect=: "SCHEME://NAME", where visitors are sent. Otherwise NULL. */
 };
 
 /* PublishAllow= or PublishPassword=. */
@@ -42,7 +50,7 @@ struct publish_guard {
 };
 
 struct publish_rules {
-    struct published_url *urls; /* Those of Publish= come first. */
+    struct published_url *urls; /* First those with HTTP, then the TCP ports, then the redirects. */
     size_t count, capacity;
     struct publish_guard *guards; /* One of PublishAllow= for each path at most. */
     size_t guard_count, guard_capacity;
@@ -64,7 +72,7 @@ void publish_add_redirects(struct publish_rules *rules);
 void publish_done(struct publish_rules *rules);
 
 const char *proxy_rule_word(enum proxy_rule rule);   /* "allow", as in ProxyRules= and the route table. */
-const char *proxy_rule_option(enum proxy_rule rule); /* "PublishAllow" */
+const char *proxy_rule_option(enum proxy_rule rule); /* "PublishAllow"; not for PROXY_RULE_TCP. */
 /* A bit for each enum proxy_rule that the unit has. */
 unsigned publish_rules_used(const struct publish_rules *rules);
 
@@ -73,8 +81,21 @@ int publish_check_rules(const struct publish_rules *rules, const struct notation
 
 /* "https://shop.example.com". The caller owns it. */
 char *published_url_text(const struct published_url *url);
+const char *published_url_scheme(const struct published_url *url);
+/* The name by which a proxy chooses the route. A TCP connection carries none, so that is ":PORT". The caller
+ * owns it. */
+char *published_url_key(const struct published_url *url);
+/* The key and the path, which belong to one service: "shop.example.com/api". The caller owns it. */
+char *published_url_place(const struct published_url *url);
+bool published_urls_have_same_place(const struct published_url *a, const struct published_url *b);
 
-/* The announced TCP port with the URL's port name. Without a name it is "http", or else the first. 0: none.
+/* The number of URLs before the redirects. */
+size_t publish_own_count(const struct publish_rules *rules);
+/* The URL with this port of the entry hosts, which is not 0; NULL: there is none. */
+const struct published_url *publish_find_entry_port(const struct publish_rules *rules, unsigned port);
+
+/* The announced TCP port with the URL's port name. Without a name it is "http", or else the first. A TCP URL
+ * may have the port's number instead; its default is the entry port's number, or else the only port. 0: none.
  */
 unsigned published_url_port(const struct published_url *url, const struct service_rules *service);
 

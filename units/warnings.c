@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "units/exec_line.h"
+#include "units/health/visit.h"
 #include "units/name.h"
 #include "units/notation.h"
 #include "units/option_warnings.h"
@@ -412,7 +413,8 @@ static void check_published_port(struct finder *f, const struct unit_option *opt
     const struct service_rules *service = &f->requirements->service;
     _cleanup_(requirements_freep) struct requirements *line =
         requirements_new(&(struct unit_file){.options = (struct unit_option *)option, .count = 1}, NULL);
-    const unsigned number = line->publish.count > 0 ? published_url_port(line->publish.urls, service) : 0;
+    const unsigned number =
+        visit_url_count(&line->publish) > 0 ? published_url_port(line->publish.urls, service) : 0;
 
     for (size_t i = 0; i < service->port_count; i++)
         if (service->ports[i].port == number && !service->ports[i].udp && is_tls_port(&service->ports[i]))

@@ -58,7 +58,7 @@ static const struct task programs = {"Install missing programs",
                                      "Error installing programs",
                                      {"/bin/sh", "-c", addon_install_script, "install-programs"},
                                      add_programs};
-static const struct task ports = {"Open the ports of add-ons",
+static const struct task ports = {"Open ports in the firewall",
                                   "Error opening ports",
                                   {"/bin/bash", "-c", setup_script, "fleet-setup", "open"},
                                   add_ports};
@@ -85,17 +85,14 @@ static bool has_id(const json_t *machine, const char *wanted)
                                  streq(ctl_api_text(machine, "hostname"), wanted));
 }
 
-/* Adds the script's arguments for the unit to each of its machines, as keys of the member "install". */
-static int add_unit(struct ctl *ctl, const struct task *task, const char *name, const struct unit_file *file,
-                    json_t *machines, struct err *err)
+/* Adds the script's arguments to each machine of the unit, as keys of the member "install". */
+static int add_arguments(struct ctl *ctl, const struct unit_file *file, const struct requirements *unit,
+                         const struct strlist *arguments, json_t *machines, struct err *err)
 {
-    _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
     _cleanup_(json_decrefp) json_t *matching = json_array();
-    _cleanup_(strlist_done) struct strlist arguments = {0};
     int r;
 
-    task->add_arguments(unit, &arguments);
-    if (arguments.count == 0)
+    if (arguments->count == 0)
         return 0;
     r = unit->metadata_count > 0 ? match_metadata(ctl, file, matching, err) : 0;
     if (r < 0 && r != -ENOENT)
@@ -106,10 +103,65 @@ static int add_unit(struct ctl *ctl, const struct task *task, const char *name, 
             continue;
         if (json_object_get(machine, "install") == NULL)
             json_object_set_new(machine, "install", json_object());
-        for (size_t i = 0; i < arguments.count; i++)
-            json_object_set_new(json_object_get(machine, "install"), arguments.items[i], json_true());
+        for (size_t i = 0; i < arguments->count; i++)
+            json_object_set_new(json_object_get(machine, "install"), arguments->items[i], json_true());
     }
     return 0;
+}
+
+static int add_unit(struct ctl *ctl, const struct task *task, const char *name, const struct unit_file *file,
+                    json_t *machines, struct err *err)
+{
+    _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
+    _cleanup_(strlist_done) struct strlist arguments = {0};
+
+    task->add_arguments(unit, &arguments);
+    return add_arguments(ctl, file, unit, &arguments, machines, err);
+}
+
+static bool serves_tcp(const struct requirements *unit)
+{
+    return (unit->publish.served & 1u << PROXY_RULE_TCP) != 0 && !unit->job.ends;
+}
+
+/* Adds the ports of Publish=tcp:// to the entry hosts: those of the files, or of all units if the files have
+ * a proxy, which may have come to further hosts. The files are stored already. */
+static int add_entry_ports(struct ctl *ctl, const struct apply_files *files, json_t *machines,
+                           struct err *err)
+{
+    _cleanup_(addon_needs_done) struct addon_needs needs = {0};
+    _cleanup_(json_decrefp) json_t *units = NULL, *proxies = json_array();
+    bool has_proxy = false;
+    int r;
+
+    for (size_t i = 0; i < files->count; i++) {
+        _cleanup_(requirements_freep) struct requirements *unit =
+            requirements_new(files->items[i].local->file, files->items[i].name);
+
+        addon_needs_add_entry_ports(&needs, unit);
+        has_proxy = has_proxy || serves_tcp(unit);
+    }
+    if (needs.ports.count == 0 && !has_proxy)
+        return 0;
+    r = ctl_read_all(ctl, "units", "units", false, &units, err);
+    JSON_FOREACH (stored, units) {
+        _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(stored);
+        _cleanup_(requirements_freep) struct requirements *unit =
+            requirements_new(file, ctl_api_text(stored, "name"));
+
+        if (has_proxy)
+            addon_needs_add_entry_ports(&needs, unit);
+        if (serves_tcp(unit))
+            json_array_append(proxies, stored);
+    }
+    JSON_FOREACH (proxy, proxies) {
+        _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(proxy);
+        _cleanup_(requirements_freep) struct requirements *unit =
+            requirements_new(file, ctl_api_text(proxy, "name"));
+
+        r = r ?: add_arguments(ctl, file, unit, &needs.ports, machines, err);
+    }
+    return r;
 }
 
 /* Runs the script at once on all machines that have these arguments, and takes the arguments from them. */
@@ -167,6 +219,8 @@ static int run_for_files(struct ctl *ctl, const struct task *task, const struct 
 
     for (size_t i = 0; i < files->count && r == 0; i++)
         r = add_unit(ctl, task, files->items[i].name, files->items[i].local->file, machines, &err);
+    if (r == 0 && task == &ports)
+        r = add_entry_ports(ctl, files, machines, &err);
     return r < 0 ? ctl_fail(&err, r, "%s", task->error) : run_task(ctl, task, machines);
 }
 

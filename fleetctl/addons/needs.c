@@ -3,8 +3,19 @@
 
 #include "fleetctl/addons/needs.h"
 
+#include "base/alloc.h"
 #include "fleetctl/addons/shipped.h"
 #include "units/options.h"
+
+void addon_needs_add_entry_ports(struct addon_needs *needs, const struct requirements *unit)
+{
+    for (size_t i = 0; i < unit->publish.count; i++) {
+        _cleanup_(freep) char *rule = xasprintf("%u/tcp", unit->publish.urls[i].entry_port);
+
+        if (unit->publish.urls[i].entry_port != 0 && !strlist_has(&needs->ports, rule))
+            strlist_add(&needs->ports, rule);
+    }
+}
 
 void addon_needs_add(struct addon_needs *needs, const struct requirements *unit)
 {

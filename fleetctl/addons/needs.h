@@ -14,4 +14,6 @@ struct addon_needs {
 
 /* Ignores a unit that belongs to no add-on. */
 void addon_needs_add(struct addon_needs *needs, const struct requirements *unit);
+/* Adds the ports of the unit's Publish=tcp://, which the add-on "publish" serves. */
+void addon_needs_add_entry_ports(struct addon_needs *needs, const struct requirements *unit);
 void addon_needs_done(struct addon_needs *needs);

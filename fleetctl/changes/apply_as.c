@@ -48,9 +48,9 @@ static void read_uses(struct apply_as *as, const char *name, const struct unit_f
     }
     for (size_t i = 0; i < r->publish.count; i++) {
         const struct published_url *url = &r->publish.urls[i];
-        _cleanup_(freep) char *text = xasprintf("%s%s", url->name, streq(url->path, "/") ? "" : url->path);
+        _cleanup_(freep) char *text = published_url_text(url);
 
-        name_set_add(&view->urls, text);
+        name_set_add(&view->urls, strstr(text, "://") + strlen("://"));
     }
 }
 

@@ -149,16 +149,23 @@ bool change_fits(const json_t *units)
     return json_array_size(first) == json_array_size(units);
 }
 
-/* The first option among the units that is of this era; NULL: there is none. */
-static const char *find_new_option(const json_t *units, enum requirements_era era)
+/* The first option among the units that is of this era, as "NAME="; NULL: there is none. The caller owns it.
+ */
+static char *find_new_option(const json_t *units, enum requirements_era era)
 {
     enum xfleet_option kind;
 
     JSON_FOREACH (unit, units)
-        JSON_FOREACH (option, json_object_get(unit, "options"))
-            if (streq(ctl_api_text(option, "section"), XFLEET_SECTION) &&
-                xfleet_find(ctl_api_text(option, "name"), &kind) && xfleet_row(kind)->era == era)
-                return xfleet_row(kind)->name;
+        JSON_FOREACH (option, json_object_get(unit, "options")) {
+            if (!streq(ctl_api_text(option, "section"), XFLEET_SECTION) ||
+                !xfleet_find(ctl_api_text(option, "name"), &kind))
+                continue;
+            if (xfleet_row(kind)->era == era)
+                return xasprintf("%s=", xfleet_row(kind)->name);
+            if (era == REQUIREMENTS_REACH && kind == XFLEET_PUBLISH &&
+                str_has_prefix(ctl_api_text(option, "value"), PUBLISH_TCP_PREFIX))
+                return xstrdup("Publish=" PUBLISH_TCP_PREFIX);
+        }
     return NULL;
 }
 
@@ -177,7 +184,7 @@ static int check_level(struct ctl_api *api, const json_t *units, struct err *err
 
     for (size_t i = 0; i < ARRAY_SIZE(eras); i++) {
         _cleanup_(json_decrefp) json_t *level = NULL;
-        const char *option = find_new_option(units, eras[i].era);
+        _cleanup_(freep) char *option = find_new_option(units, eras[i].era);
         int r;
 
         if (option == NULL)
@@ -187,7 +194,7 @@ static int check_level(struct ctl_api *api, const json_t *units, struct err *err
             return r;
         return err_set(
             err, -EPROTO,
-            "%s= requires fleet %s or newer on all machines (fleetctl list-machines shows the older ones)",
+            "%s requires fleet %s or newer on all machines (fleetctl list-machines shows the older ones)",
             option, eras[i].version);
     }
     return 0;

@@ -11,6 +11,7 @@
 struct route {
     struct position at;
     bool is_https;
+    bool is_tcp;    /* Then 'host' is NAME:PORT. */
     bool is_option; /* It is from --publish. */
     const char *host, *path;
     const char *port;                     /* NULL: the service's only one. */

@@ -81,10 +81,13 @@ static void read_virtual_hosts(struct draft *d)
 
 static bool add_url(struct draft *d, struct position at, const char *url, const char *port)
 {
-    struct route route = {
-        .at = at, .port = port, .is_option = true, .is_https = str_has_prefix(url, "https:")};
+    struct route route = {.at = at,
+                          .port = port,
+                          .is_option = true,
+                          .is_https = str_has_prefix(url, "https:"),
+                          .is_tcp = str_has_prefix(url, "tcp:")};
 
-    if (!matches_any(url, "http://?* https://?*"))
+    if (!matches_any(url, "http://?* https://?* tcp://?*"))
         return false;
     url = strchr(url, '/') + 2;
     route.path = strchrnul(url, '/');
@@ -106,7 +109,8 @@ static void read_publish_key(struct draft *d)
             port = project_text(p, "%s", d->ports.first->name);
         if ((url[0] != '\0' || rest != NULL) && !add_url(d, item->at, url, port))
             project_fail(p, item->at,
-                         "Publish of %s needs a URL and perhaps a port, as in \"https://example.com 8080\"",
+                         "Publish of %s needs a URL and perhaps a port, as in \"https://example.com 8080\" "
+                         "or \"tcp://example.com:2222 22\"",
                          d->node->key);
     }
 }
@@ -166,12 +170,12 @@ static const char *default_port(struct draft *d, struct position at)
     const char *guess;
 
     NAME_MAP_FOREACH (struct route, route, &d->routes)
-        if (route->port != NULL && route->is_option)
+        if (route->port != NULL && route->is_option && !route->is_tcp)
             return route->port;
     if (only_port(d) != NULL)
         return only_port(d);
     NAME_MAP_FOREACH (struct route, route, &d->routes)
-        if (route->port != NULL)
+        if (route->port != NULL && !route->is_tcp)
             return route->port;
     guess = guess_port(d, at);
     if (guess != NULL)
@@ -181,37 +185,61 @@ static const char *default_port(struct draft *d, struct position at)
     return name_set_has(&d->ports, "80") ? "80" : NULL;
 }
 
-/* The first route's port becomes the first announced one, so that it needs no name. */
+static const char *scheme_of(const struct route *route)
+{
+    if (route->is_tcp)
+        return "tcp";
+    return route->is_https ? "https" : "http";
+}
+
+/* As published_url_port(). Without any known port, the container has that of the entry hosts. */
+static const char *default_tcp_port(const struct draft *d, const struct route *route)
+{
+    const char *colon = strrchr(route->host, ':');
+
+    if (colon != NULL && (name_set_has(&d->ports, colon + 1) || name_set_count(&d->ports) == 0))
+        return colon + 1;
+    return only_port(d) ?: "";
+}
+
+static void settle_port(struct draft *d, struct route *route, const char *usual, struct name_set *ports)
+{
+    unsigned number;
+
+    if (parse_unsigned(route->port ?: usual, 1, UINT16_MAX, &number) < 0) {
+        if (d->project->is_direct || draft_fleet_key(d, "Publish") != NULL)
+            route_refuse(
+                d, route->at,
+                "its port is unknown: write it behind the URL, as in x-fleet: {Publish: \"%s://%s%s %s\"}",
+                scheme_of(route), route->host, route->path, route->is_tcp ? "22" : "8080");
+        else
+            route_refuse(d, route->at, "its port is unknown: convert with --publish=%s:PORT=URL",
+                         d->node->key);
+        route->port = NULL;
+        return;
+    }
+    route->port = project_text(d->project, "%u", number);
+    name_set_add(ports, route->port);
+    name_set_remove(&d->guessed_ports, route->port);
+    if (route->is_option)
+        name_set_add(&d->replaced_ports, route->port);
+}
+
+/* The port of the first route with HTTP becomes the first announced one, so that it needs no name. */
 static void settle_ports(struct draft *d)
 {
     const char *usual = NULL;
     struct name_set ports = {0};
-    unsigned number;
 
     NAME_MAP_FOREACH (struct route, route, &d->routes)
-        if (usual == NULL && route->redirect == NULL && route->port == NULL)
+        if (usual == NULL && route->redirect == NULL && route->port == NULL && !route->is_tcp)
             usual = project_text(d->project, "%s", default_port(d, route->at) ?: "");
-    NAME_MAP_FOREACH (struct route, route, &d->routes) {
-        if (route->redirect != NULL)
-            continue;
-        if (parse_unsigned(route->port ?: usual, 1, UINT16_MAX, &number) < 0) {
-            if (d->project->is_direct || draft_fleet_key(d, "Publish") != NULL)
-                route_refuse(d, route->at,
-                             "its port is unknown: write it behind the URL, as in x-fleet: {Publish: "
-                             "\"http%s://%s%s 8080\"}",
-                             route->is_https ? "s" : "", route->host, route->path);
-            else
-                route_refuse(d, route->at, "its port is unknown: convert with --publish=%s:PORT=URL",
-                             d->node->key);
-            route->port = NULL;
-            continue;
-        }
-        route->port = project_text(d->project, "%u", number);
-        name_set_add(&ports, route->port);
-        name_set_remove(&d->guessed_ports, route->port);
-        if (route->is_option)
-            name_set_add(&d->replaced_ports, route->port);
-    }
+    NAME_MAP_FOREACH (struct route, route, &d->routes)
+        if (route->redirect == NULL && !route->is_tcp)
+            settle_port(d, route, usual, &ports);
+    NAME_MAP_FOREACH (struct route, route, &d->routes)
+        if (route->is_tcp)
+            settle_port(d, route, default_tcp_port(d, route), &ports);
     NAME_SET_FOREACH (port, &d->ports)
         name_set_add(&ports, port->name);
     name_set_done(&d->ports);
@@ -224,7 +252,7 @@ static void check_expected_login(struct draft *d)
     const struct variable *sign = proxy_find_expected_login(d);
 
     NAME_MAP_FOREACH (struct route, route, &d->routes)
-        if (sign != NULL && !has_own_guard(d) &&
+        if (sign != NULL && !has_own_guard(d) && !route->is_tcp &&
             (route->is_option || name_map_count(&d->project->proxies) == 0))
             route_refuse(d, sign->at,
                          "%s leaves the login to a proxy whose rules are unknown: turn on the service's own "
@@ -306,9 +334,11 @@ static const char *line_of(struct draft *d, const struct route *route)
     struct project *p = d->project;
     const char *port = route->port != NULL ? links_port_name(d, route->port) : "";
 
+    if (route->is_tcp)
+        port = route->port ?: "";
     if (route->redirect == NULL)
-        return project_text(p, "Publish=http%s://%s%s%s%s", route->is_https ? "s" : "", route->host,
-                            route->path, port[0] != '\0' ? " " : "", port);
+        return project_text(p, "Publish=%s://%s%s%s%s", scheme_of(route), route->host, route->path,
+                            port[0] != '\0' ? " " : "", port);
     NAME_MAP_FOREACH (struct route, other, &d->routes)
         if (other->redirect == NULL && streq(other->host, route->redirect))
             return project_text(p, "PublishRedirect=%s %s", route->host, route->redirect);
@@ -319,7 +349,7 @@ static const char *line_of(struct draft *d, const struct route *route)
 static void check_url(struct draft *d, const struct route *route)
 {
     struct project *p = d->project;
-    const char *url = project_text(p, "https://%s%s", route->host, route->path);
+    const char *url = project_text(p, "%s://%s%s", scheme_of(route), route->host, route->path);
     struct requirements parsed = {0};
     const char *why = url[strspn(url, WORD_CHARACTERS "*:/.~-")] != '\0' ||
                               strchr(route->host, '/') != NULL ||
@@ -328,7 +358,7 @@ static void check_url(struct draft *d, const struct route *route)
                           : project_spell(p, publish_parse(&parsed, url));
 
     publish_done(&parsed.publish);
-    if (route->host[0] == '\0')
+    if (route->host[0] == '\0' || route->host[0] == ':')
         route_refuse(d, route->at, "its route has an empty name: is a variable not set?");
     else if (why != NULL)
         route_refuse(d, route->at, "%s%s cannot be published: %s", route->host, route->path, why);
@@ -368,6 +398,14 @@ static const char *as_comment(struct project *p, const char *line)
     return project_text(p, "#%.*s", (int)strcspn(text, "\\"), text);
 }
 
+static bool has_http(const struct draft *d)
+{
+    NAME_MAP_FOREACH (struct route, route, &d->routes)
+        if (!route->is_tcp)
+            return true;
+    return false;
+}
+
 void routes_write(struct draft *d)
 {
     struct project *p = d->project;
@@ -399,7 +437,8 @@ void routes_write(struct draft *d)
         name_set_add(&d->lines[IN_FLEET], d->is_offline ? as_comment(p, line->name) : line->name);
     if (name_set_count(&d->replaced_ports) == 0)
         return;
-    if (!name_set_has(&d->lines[IN_OWN], "Notify=healthy") && !d->has_other_network)
+    /* sshd and MariaDB would punish the check's empty connections. */
+    if (!name_set_has(&d->lines[IN_OWN], "Notify=healthy") && !d->has_other_network && has_http(d))
         draft_add(d, d->node->at, IN_FLEET, "HealthCheck", "tcp://localhost:${PORT}");
     draft_add(d, d->node->at, IN_FLEET, "UpdateOnFailure", "rollback");
 }

@@ -34,12 +34,14 @@ void proxy_snippets_check(struct ctl *ctl, struct local_file *unit)
         _cleanup_(freep) char *service = NULL;
 
         if (!str_has_prefix(path, DIRECTORY) || streq(path, DIRECTORY "global" SUFFIX) ||
-            streq(path, DIRECTORY "frontend" SUFFIX))
+            streq(path, DIRECTORY "frontend" SUFFIX) ||
+            fnmatch(DIRECTORY "tcp-[0-9]*" SUFFIX, path, FNM_PATHNAME) == 0)
             continue;
         if (fnmatch(BACKEND "*" SUFFIX, path, FNM_PATHNAME) != 0) {
-            unit_warnings_add(&unit->notes, 0, xasprintf("%s is not used", path),
-                              xstrdup("the proxy reads only global.cfg, frontend.cfg and backend-SERVICE.cfg "
-                                      "there: rename or remove it"));
+            unit_warnings_add(
+                &unit->notes, 0, xasprintf("%s is not used", path),
+                xstrdup("the proxy reads only global.cfg, frontend.cfg, backend-SERVICE.cfg and tcp-PORT.cfg "
+                        "there: rename or remove it"));
             continue;
         }
         service = xstrndup(path + strlen(BACKEND), strlen(path) - strlen(BACKEND SUFFIX));

@@ -144,6 +144,7 @@ static bool survey_addons(struct setup *s, struct addon_needs *ret)
                 requirements_new(file, ctl_api_text(unit, "name"));
 
             addon_needs_add(ret, requirements);
+            addon_needs_add_entry_ports(ret, requirements);
         }
         token = ctl_api_escape(ctl_api_text(page, "nextPageToken"));
         free(path);

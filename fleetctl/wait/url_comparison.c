@@ -402,7 +402,7 @@ static char *describe(const struct url_comparison *c, const struct compared_url 
     case URL_FINDING_BROKEN: break;
     }
     strbuf_addf(&text, "%s is no longer served: %s", url->url, reason);
-    if (url_response_is_served(url_probe_response(probe_before(c, url))))
+    if (url_response_is_served(url_probe_response(probe_before(c, url))) && before != 0)
         strbuf_addf(&text, ". It has responded with %u before this command", before);
     if (verdict->exit != CTL_EXIT_DONE) {
         strbuf_add(&text, ". ");

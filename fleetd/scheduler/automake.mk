@@ -12,6 +12,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checks/cycles.c \
 	fleetd/scheduler/checks/data.c \
 	fleetd/scheduler/checks/dependents.c fleetd/scheduler/checks/dependents.h \
+	fleetd/scheduler/checks/entry_ports.c \
 	fleetd/scheduler/checks/found_data.c \
 	fleetd/scheduler/checks/loose_data.c \
 	fleetd/scheduler/checks/homes.c \

@@ -50,7 +50,7 @@ static const struct feature_level levels[] = {
             "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
     [15] = {"3.3.0",
             "rollouts that judge published URLs, the record of releases, the rollback of an application; "
-            "AllPorts= and WaitsFor="},
+            "AllPorts= and WaitsFor=; Publish=tcp://"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

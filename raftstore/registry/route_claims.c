@@ -80,10 +80,11 @@ static void add_claims(const struct registry_unit *unit, const struct registry_c
     for (size_t i = 0; i < r->publish.count; i++) {
         const struct published_url *url = &r->publish.urls[i];
         const unsigned port = published_url_port(url, &r->service);
+        _cleanup_(freep) char *key = published_url_key(url);
 
-        strlist_take(keys, xasprintf("%s %s %d %s %s %u %s", url->name, url->path, rank,
-                                     url->is_https ? "https" : "http", service,
-                                     r->service.has_open_ports ? 0 : port, url->redirect ?: CLAIM_NONE));
+        strlist_take(keys,
+                     xasprintf("%s %s %d %s %s %u %s", key, url->path, rank, published_url_scheme(url),
+                               service, r->service.has_open_ports ? 0 : port, url->redirect ?: CLAIM_NONE));
     }
     add_guards(unit, &r->publish, service, rank, keys);
 }

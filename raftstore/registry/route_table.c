@@ -31,7 +31,9 @@ static bool table_has(const struct registry *registry, const char *scheme, const
 
 bool registry_has_route(const struct registry *registry, const struct published_url *url, const char *service)
 {
-    return table_has(registry, url->is_https ? "https" : "http", url->name, url->path, service);
+    _cleanup_(freep) char *key = published_url_key(url);
+
+    return table_has(registry, published_url_scheme(url), key, url->path, service);
 }
 
 /* 'claims' have the same kind, service and path. Adds those of the newest revision. */
@@ -120,6 +122,8 @@ unsigned route_rules_claimed(const struct registry *registry)
     for (size_t i = 0; i < keys.count; i++) {
         const char *key = keys.items[i];
 
+        if (key[0] == ':')
+            rules |= 1u << PROXY_RULE_TCP;
         if (key[0] != CLAIM_GUARD && !str_has_suffix(key, " " CLAIM_NONE))
             rules |= 1u << PROXY_RULE_REDIRECT;
         for (enum proxy_rule rule = 0; rule < PROXY_RULE_COUNT && key[0] == CLAIM_GUARD; rule++)

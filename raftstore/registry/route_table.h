@@ -5,6 +5,7 @@
  *      https shop.example.com /api web 10.96.3.7 8080
  *      https www.example.com / web 10.96.3.7 8080 redirect=https://example.com
  *      https wiki.example.com / wiki 10.96.3.8 80 guarded
+ *      tcp :2222 / git 10.96.3.9 22
  *      allow wiki /admin 192.0.2.0/24,2001:db8::1
  *      password wiki / staff
  *

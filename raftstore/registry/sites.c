@@ -11,14 +11,9 @@
 
 #define SITE_FIELDS(F) F(schemes), F(dropped_wall_ms), F(served), F(pages)
 
-static char *place_of(const struct published_url *url)
-{
-    return xasprintf("%s%s", url->name, url->path);
-}
-
 static struct registry_site *find_site(const struct registry *registry, const struct published_url *url)
 {
-    _cleanup_(freep) char *place = place_of(url);
+    _cleanup_(freep) char *place = published_url_place(url);
 
     return name_map_get(&registry->sites, place);
 }
@@ -130,7 +125,7 @@ void registry_sites_record(struct registry *registry, struct registry_unit *unit
                            const Fleet__Served *message)
 {
     const struct published_url *url = find_url(unit, message->url);
-    _cleanup_(freep) char *place = url != NULL ? place_of(url) : NULL;
+    _cleanup_(freep) char *place = url != NULL ? published_url_place(url) : NULL;
     struct registry_site *site;
     struct site_state before;
     uint32_t bit;

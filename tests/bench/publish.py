@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures HTTPS requests through a published name, beside HAProxy configured by hand.
+"""Measures HTTPS requests through a published name, and a published TCP port, beside HAProxy configured by hand.
 It needs root. Exits with 1 below 0.9 times."""
 
 from __future__ import annotations
@@ -35,13 +35,22 @@ BY_HAND = """frontend site
 frontend bare
  bind :445 ssl crt /root/site.pem
  default_backend web
+listen tcp
+ mode tcp
+ bind :2223
+ server web {address}:8080
 backend acme
 backend web
  option forwardfor
  server web {address}:8080
 """
 PORTS = {"published": 443, "by hand": 444, "by hand, without any rule": 445}
-METHODS = {"GET": "", "POST": 'wrk.method = "POST"; wrk.body = "a=1"'}  # Scripts of wrk.
+TCP_PORTS = {"published": 2222, "by hand": 2223}
+# The scheme, the ports, and the script of wrk. A TCP port passes the requests on unread.
+ROWS = {"GET": ("https", PORTS, ""),
+        "POST": ("https", PORTS, 'wrk.method = "POST"; wrk.body = "a=1"'),
+        "TCP": ("http", TCP_PORTS, ""),
+        "TCP-connect": ("http", TCP_PORTS, 'wrk.headers["Connection"] = "close"')}
 
 
 def set_up(cluster: Cluster) -> None:
@@ -54,6 +63,7 @@ def set_up(cluster: Cluster) -> None:
     other.write("/root/web.cfg", DEFAULTS + BACKEND)
     web = write_service(entry, "web.service", {"MachineID": other.name, "Announce": "8080", "Publish": f"https://{entry.name}"},
                         "/usr/sbin/haproxy -f /root/web.cfg")
+    entry.write(web, entry.read(web) + f"[X-Fleet]\nPublish=tcp://{entry.name}:{TCP_PORTS['published']}\n")
     cluster.ctl(entry, "set", "service_network=10.96.0.0/16")
     cluster.ctl(entry, "set-credential", "publish.own.site", "--file=/root/site.pem")
     cluster.ctl(entry, "apply", PUBLISH, web, timeout=180)
@@ -69,15 +79,16 @@ def rate(client: Host, url: str, seconds: int) -> float:
     return float(said.split("Requests/sec:")[1].split()[0])
 
 
-def compare(cluster: Cluster, method: str, options: argparse.Namespace) -> bool:
+def compare(cluster: Cluster, row: str, options: argparse.Namespace) -> bool:
     """The machine's speed drifts, so each ratio is of one round."""
     entry, other = cluster.hosts
-    other.write("/root/wrk.lua", METHODS[method])
-    rounds = [{name: rate(other, f"https://{entry.name}:{port}/", options.seconds) for name, port in PORTS.items()}
+    scheme, ports, script = ROWS[row]
+    other.write("/root/wrk.lua", script)
+    rounds = [{name: rate(other, f"{scheme}://{entry.name}:{port}/", options.seconds) for name, port in ports.items()}
               for _ in range(options.rounds)]
-    ratios = {name: [rates["published"] / rates[name] for rates in rounds] for name in PORTS}
+    ratios = {name: [rates["published"] / rates[name] for rates in rounds] for name in ports}
     for name, own in ratios.items():
-        print(f"{method}, {name}: {statistics.median(rates[name] for rates in rounds):.0f} requests a second; "
+        print(f"{row}, {name}: {statistics.median(rates[name] for rates in rounds):.0f} requests a second; "
               f"published is {statistics.median(own):.2f} times that ({min(own):.2f} to {max(own):.2f})")
     return statistics.median(ratios["by hand"]) >= GOAL
 
@@ -87,13 +98,14 @@ def main() -> int:
     parser.add_argument("--build", type=Path, required=True)
     parser.add_argument("--seconds", type=int, default=5, help="of each measurement (default: 5)")
     parser.add_argument("--rounds", type=int, default=5, help="default: 5")
+    parser.add_argument("--row", action="append", choices=ROWS, help="measure only this; may be repeated")
     options = parser.parse_args()
     exit_on_signals()
     with Lab(2, build=options.build.resolve()) as lab:
         cluster = Cluster(lab)
         cluster.start()
         set_up(cluster)
-        results = [compare(cluster, method, options) for method in METHODS]
+        results = [compare(cluster, row, options) for row in options.row or ROWS]
     return 0 if all(results) else 1
 
 

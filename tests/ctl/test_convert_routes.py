@@ -36,6 +36,21 @@ def routes(b: Bench, web: Service, code: int = 0, files: Mapping[str, str] = {},
     return re.findall(r"^Publish(?!Port).*", written["shop-web.container"], re.M), output
 
 
+def test_convert_publishes_tcp_ports(b: Bench) -> None:
+    def unit(*publish: str, **keys: object) -> str:
+        written, output = convert(b, json.dumps({"services": {"web": {"image": "web", "x-fleet": {"Publish": publish}, **keys}}}))
+        return written["shop-web.container"] + output
+
+    text = unit("tcp://git.test:2222 22", "https://git.test 3000", ports=["2222:22", "3000:3000"])
+    assert "\nPublish=tcp://git.test:2222 22\n" in text and "\nPublish=https://git.test\n" in text, text
+    assert "\nAnnounce=3000\n" in text and "DynamicPort=yes" in text and "PublishPort" not in text, text
+    text = unit("tcp://git.test:2222", ports=["2222:22"])
+    assert "\nPublish=tcp://git.test:2222 22\n" in text and "HealthCheck" not in text and "UpdateOnFailure=rollback" in text, text
+    assert "\nPublish=tcp://mq.test:1883 1883\n" in unit("tcp://mq.test:1883", expose=[9001, 1883])
+    assert '"tcp://git.test:2222 22"' in unit("tcp://git.test:2222", expose=[22, 3000])
+    assert "expected a name and a port" in unit("tcp://git.test 22")
+
+
 def test_convert_publishes_routes(b: Bench) -> None:
     site = "Publish=https://a.test"
     www = ("routers.a.rule=Host(`a.test`) || Host(`www.a.test`)", *SITE[1:], "routers.a.middlewares=m")

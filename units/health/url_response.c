@@ -22,7 +22,7 @@
 
 bool url_status_is_served(unsigned status)
 {
-    return status >= 200 && status < 500;
+    return status == URL_STATUS_ACCEPTED || (status >= 200 && status < 500);
 }
 
 bool url_status_is_page(unsigned status)

@@ -11,6 +11,9 @@
 #define URL_STATUS_REFUSED   2u
 #define URL_STATUS_CLOSED    3u /* The connection has ended without an HTTP response. */
 #define URL_STATUS_LOOP      4u /* The redirects do not end. */
+/* Only of a TCP URL: */
+#define URL_STATUS_ACCEPTED 5u /* An instance has accepted the connection. */
+#define URL_STATUS_STRANGER 6u /* Another program than the proxy has the entry host's port. */
 
 #define URL_STATUS_UNAVAILABLE 503u
 #define URL_STATUS_MAX         999u
@@ -38,7 +41,7 @@ enum url_standing {
     URL_FAILED,
 };
 
-bool url_status_is_served(unsigned status); /* 200 to 499 */
+bool url_status_is_served(unsigned status); /* 200 to 499, or URL_STATUS_ACCEPTED */
 bool url_status_is_page(unsigned status);   /* 200 to 399 */
 /* "responds with 500", or "gives no response within a minute". The caller owns the text. */
 char *url_status_text(unsigned status);

@@ -32,7 +32,7 @@ size_t visit_url_count(const struct publish_rules *rules)
 {
     size_t count = 0;
 
-    while (count < rules->count && rules->urls[count].redirect == NULL)
+    while (count < rules->count && rules->urls[count].redirect == NULL && rules->urls[count].entry_port == 0)
         count++;
     return count;
 }
@@ -41,10 +41,10 @@ int visit_find_url(const struct publish_rules *rules, const struct published_url
 {
     int found = -1;
 
-    for (size_t i = 0; i < rules->count && rules->urls[i].redirect == NULL; i++) {
+    for (size_t i = 0; i < visit_url_count(rules); i++) {
         const struct published_url *own = &rules->urls[i];
 
-        if (!streq(own->name, url->name) || !streq(own->path, url->path))
+        if (!published_urls_have_same_place(own, url))
             continue;
         if (own->is_https == url->is_https)
             return (int)i;

@@ -48,7 +48,7 @@ void visit_add_route(struct visit *visit, bool is_https, const char *name, const
 /* Adds the unit's URLs with their announced ports. The routes have the order
  * of the URLs, without those of PublishRedirect=, which come last. */
 void visit_add_unit(struct visit *visit, const struct requirements *requirements);
-/* How many URLs the unit has without those of PublishRedirect=. */
+/* How many URLs the unit has without TCP ports, and without those of PublishRedirect=. */
 size_t visit_url_count(const struct publish_rules *rules);
 /* The index of the unit's URL with this name and path, if possible with its scheme; -1: there is none. */
 int visit_find_url(const struct publish_rules *rules, const struct published_url *url);

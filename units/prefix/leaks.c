@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #include "base/alloc.h"
+#include "units/publish.h"
 #include "units/quadlet/values.h"
 #include "units/text.h"
 #include "units/xfleet.h"
@@ -94,11 +95,16 @@ static void add_flags(const struct strlist *words, struct strlist *ret)
     }
 }
 
-/* A proxy chooses the service by name and path, whatever the scheme. */
+/* A proxy chooses the service by name and path, whatever the scheme; that of a TCP port, whatever the name.
+ */
 static void add_url(char *url, struct strlist *ret)
 {
     char *name = strstr(url, "://") != NULL ? strstr(url, "://") + strlen("://") : url;
 
+    if (str_has_prefix(url, PUBLISH_TCP_PREFIX) && strchr(name, ':') != NULL) {
+        strlist_take(ret, xasprintf("the entry hosts' port %s", strrchr(name, ':') + 1));
+        return;
+    }
     for (char *c = name; *c != '\0' && *c != '/'; c++)
         *c = (char)tolower((unsigned char)*c);
     add_resource(name, "", ret);

@@ -107,6 +107,7 @@ struct group_search {
     const char *service;
     uint64_t group;
     bool is_roots;    /* The socket is. */
+    bool is_strict;   /* Only the service's own group counts. */
     bool has_service; /* The service's group was seen. */
 };
 
@@ -136,8 +137,8 @@ static bool search_below(int parent, const char *name, bool is_inside, unsigned 
         const char *child = entry->d_name;
         /* systemd puts "_" before a name that could be one of the kernel's. */
         const bool is_service = streq(child + (child[0] == '_'), search->service),
-                   counts = is_inside || is_service || is_container(child) ||
-                            (search->is_roots && is_manager(child));
+                   is_agent = is_container(child) || (search->is_roots && is_manager(child)),
+                   counts = is_inside || is_service || (is_agent && !search->is_strict);
 
         if (entry->d_type != DT_DIR)
             continue;
@@ -179,9 +180,19 @@ static bool is_strangers(const struct listening *listening, const char *service)
     return search.has_service || (!search.is_roots && geteuid() != 0 && listening->uid != geteuid());
 }
 
-enum listener port_listener(unsigned port, const char *service)
+/* Without the socket's group, it may be that of a service that runs. */
+static bool is_outside(const struct listening *listening, const char *service)
 {
-    _cleanup_(freep) char *own = service == NULL ? own_service() : NULL;
+    struct group_search search = {.service = service, .group = listening->group, .is_strict = true};
+
+    if (search_below(AT_FDCWD, cgroup_root(), false, 0, &search))
+        return false;
+    return listening->group != 0 || !search.has_service;
+}
+
+static enum listener find_listener(unsigned port, const char *service,
+                                   bool (*is_foreign)(const struct listening *, const char *))
+{
     struct listenings found = {0};
     const bool is_known = ask_kernel(AF_INET, port, &found) || read_table("/proc/self/net/tcp", port, &found);
     enum listener result;
@@ -190,8 +201,20 @@ enum listener port_listener(unsigned port, const char *service)
         read_table("/proc/self/net/tcp6", port, &found);
     result = found.count == 0 && is_known ? LISTENER_NONE : LISTENER_OWN;
     for (size_t i = 0; i < found.count && result == LISTENER_OWN; i++)
-        if (is_strangers(&found.items[i], service != NULL ? service : own))
+        if (is_foreign(&found.items[i], service))
             result = LISTENER_STRANGER;
     free(found.items);
     return result;
+}
+
+enum listener port_listener(unsigned port, const char *service)
+{
+    _cleanup_(freep) char *own = service == NULL ? own_service() : NULL;
+
+    return find_listener(port, service != NULL ? service : own, is_strangers);
+}
+
+enum listener port_listener_exactly(unsigned port, const char *service)
+{
+    return find_listener(port, service, is_outside);
 }

@@ -13,3 +13,6 @@ enum listener {
  * container engine or of systemd, which listen for services. One stranger's socket, at any address, decides.
  * 'service' NULL: the caller's own service. */
 enum listener port_listener(unsigned port, const char *service);
+
+/* The same, but a socket of any other unit or container is a stranger's. 'service' is not NULL. */
+enum listener port_listener_exactly(unsigned port, const char *service);

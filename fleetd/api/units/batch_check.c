@@ -435,9 +435,8 @@ static bool ask_hosts(void *data, const char *credential, struct survey_result *
     return true;
 }
 
-static bool ask_host(void *data, const char *machine_id, const char *program, struct program_result *ret)
+static bool ask_host(void *data, const char *machine_id, const char *name, struct program_result *ret)
 {
-    _cleanup_(freep) char *name = xasprintf(PROGRAM_QUERY_PREFIX "%s", program);
     struct batch *batch = data;
 
     if (!is_surveyed(batch, name))

@@ -229,6 +229,12 @@ int api_urls_post(struct api_request *request, const Fleet__ApiRequest *message,
                                : answer(request, "skipped", xstrdup("each URL has served before"));
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_SERVING)
         return answer(request, "skipped", xstrdup(URL_PROBE_TOO_OLD));
+    if (url->entry_port != 0) {
+        json_t *response = json_object();
+
+        return api_urls_probe(request, &(struct url_request){unit, url, url_probe_wait_ms(wait_ms), response},
+                              1, response);
+    }
     /* Without its route, the URL would get the proxy's 404, or another service's response. */
     urls_check(request, unit, url, &route);
     if (route.state != DELIVERY_ACTIVE)

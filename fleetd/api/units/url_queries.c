@@ -33,6 +33,22 @@ static void fill_message(struct url_query *query, size_t first)
     query->message.n_foreign = visit->foreign.count;
 }
 
+/* A proxy is known by its port for HTTP. */
+static bool to_tcp_port(const struct api_request *request, unsigned port, uint64_t turn,
+                        struct url_query *ret)
+{
+    struct proxy_port proxy;
+
+    if (!proxies_find_port(request, "http", turn, &proxy))
+        return false;
+    ret->machine = proxy.machine;
+    ret->unit = proxy.unit->name;
+    fleet__url_probe__init(&ret->message);
+    ret->message.port = port;
+    ret->message.tcp_proxy = (char *)proxy.unit->name;
+    return true;
+}
+
 /* The site is each of the unit's names with all its paths, whichever service has them. */
 bool url_query_to_proxy(const struct api_request *request, const struct registry_unit *unit,
                         const struct published_url *url, uint64_t turn, struct url_query *ret)
@@ -41,6 +57,8 @@ bool url_query_to_proxy(const struct api_request *request, const struct registry
     struct proxy_port own, other;
     bool has_other;
 
+    if (url->entry_port != 0)
+        return to_tcp_port(request, url->entry_port, turn, ret);
     if (!proxies_find_port(request, url->is_https ? "https" : "http", turn, &own))
         return false;
     has_other = proxies_find_port(request, url->is_https ? "http" : "https", turn, &other) &&
@@ -51,6 +69,8 @@ bool url_query_to_proxy(const struct api_request *request, const struct registry
     for (size_t i = 0; i < rules->count; i++) {
         const struct published_url *next = &rules->urls[i];
 
+        if (next->entry_port != 0)
+            continue;
         if (next->is_https == url->is_https)
             visit_add_route(&ret->visit, next->is_https, next->name, "/", own.port);
         else if (has_other)

@@ -102,6 +102,27 @@ static void set_result(const struct probe *probe, const char *result, char *reas
     free(reason);
 }
 
+static bool is_tcp(const struct probe *probe)
+{
+    return str_has_prefix(probe->url, PUBLISH_TCP_PREFIX);
+}
+
+static char *explain_tcp(const struct probe *probe, unsigned status)
+{
+    const char *port = strrchr(probe->url, ':') + 1;
+
+    if (status == URL_STATUS_STRANGER)
+        return xasprintf("%s lacks port %s, because another program listens there: stop that program",
+                         probe->proxy_name, port);
+    if (status == URL_STATUS_CLOSED)
+        return xasprintf(
+            "%s reaches no instance, or the instance closes the connection at once; see fleetctl "
+            "journal %s %s",
+            probe->proxy_name, probe->unit, probe->proxy);
+    return xasprintf("%s accepts no connection on port %s; see fleetctl journal %s", probe->proxy_name, port,
+                     probe->proxy);
+}
+
 static char *explain(const struct probe *probe, unsigned status, bool is_instance)
 {
     const char *who = is_instance ? probe->asked : probe->proxy_name;
@@ -127,7 +148,8 @@ static void set_status(struct probe *probe, unsigned status, bool is_instance)
     http_json_set_if_true(probe->item, "loop", status == URL_STATUS_LOOP);
     http_json_set_if_true(probe->item, "own", status == URL_STATUS_UNAVAILABLE && is_instance);
     if (!url_status_is_served(status)) {
-        set_result(probe, "failed", explain(probe, status, is_instance));
+        set_result(probe, "failed",
+                   is_tcp(probe) ? explain_tcp(probe, status) : explain(probe, status, is_instance));
         return;
     }
     set_result(probe, "served", NULL);
@@ -216,7 +238,7 @@ static void take_proxy_status(struct probe *probe, unsigned status, bool is_redi
                                     (url_status_is_served(status) ? AFTER_SUCCESS_MS : AFTER_FAILURE_MS);
     probe->proxy_status = status;
     probe->proxy_name = xstrdup(probe->asked);
-    if (url == NULL) {
+    if (url == NULL || is_tcp(probe)) {
         set_status(probe, status, false);
         return;
     }
@@ -344,6 +366,14 @@ static int advance(struct survey *survey)
     return answer(survey->request, NULL);
 }
 
+static bool is_possible(const struct probe *probe, json_int_t status)
+{
+    if (is_tcp(probe))
+        return status > URL_STATUS_NONE && status <= URL_STATUS_STRANGER && status != URL_STATUS_LOOP;
+    return (status > URL_STATUS_NONE && status <= URL_STATUS_LOOP) ||
+           (status >= 200 && status <= URL_STATUS_MAX);
+}
+
 /* Why the reply says nothing of the URL; NULL: it does. The caller owns the text. */
 static char *find_doubt(const struct probe *probe, json_int_t status, const char *why)
 {
@@ -351,9 +381,9 @@ static char *find_doubt(const struct probe *probe, json_int_t status, const char
 
     if (why != NULL)
         return xasprintf("%s could not be asked: %s", probe->asked, why);
-    if (status <= URL_STATUS_NONE || status > URL_STATUS_MAX || (status > URL_STATUS_LOOP && status < 200))
+    if (!is_possible(probe, status))
         return xasprintf("the response about %s is invalid", probe->asked);
-    if (is_proxy && (status == URL_STATUS_REFUSED || status == URL_STATUS_CLOSED))
+    if (is_proxy && !is_tcp(probe) && (status == URL_STATUS_REFUSED || status == URL_STATUS_CLOSED))
         return xasprintf("%s accepts no request at 127.0.0.1", probe->asked);
     if (status == URL_STATUS_TIMED_OUT && probe->is_cut)
         return xasprintf("no time was left to wait for %s", probe->asked);

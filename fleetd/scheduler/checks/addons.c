@@ -77,9 +77,10 @@ static bool add_missing(const struct unit_changes *changes, const char *machine_
 
     for (size_t i = 0; i < lines->count; i++) {
         _cleanup_(freep) char *program = program_name(lines->items[i]), *package = NULL;
+        _cleanup_(freep) char *query = xasprintf(PROGRAM_QUERY_PREFIX "%s", program);
         struct program_result result;
 
-        if (!changes->ask_host(changes->data, machine_id, program, &result))
+        if (!changes->ask_host(changes->data, machine_id, query, &result))
             continue;
         is_known = is_known && result.is_known;
         if (!result.is_known || result.has || strlist_has(&shortage->programs, program))

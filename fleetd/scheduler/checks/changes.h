@@ -73,7 +73,7 @@ struct survey_result {
     const char *first_lacking; /* The id of a machine; NULL: none. */
 };
 
-/* What one machine has said about a program. */
+/* What one machine has said about a program or a port. */
 struct program_result {
     bool is_known; /* The machine has responded. */
     bool has;
@@ -94,8 +94,8 @@ struct unit_changes {
     /* Adds the ids of the machines that have said that they have data of this name. Returns false if they
      * have not been asked yet. NULL: none is asked. */
     bool (*find_data)(void *data, const char *name, struct strlist *ret);
-    /* The same for a program of RequiresProgram=. */
-    bool (*ask_host)(void *data, const char *machine_id, const char *program, struct program_result *ret);
+    /* The same for a name with PROGRAM_QUERY_PREFIX or PORT_QUERY_PREFIX. */
+    bool (*ask_host)(void *data, const char *machine_id, const char *name, struct program_result *ret);
 
     struct unit_change *items, *by_name;
     size_t count, capacity;

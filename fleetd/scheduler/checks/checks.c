@@ -48,6 +48,8 @@ static const struct check checks[] = {
     {"url-network",      check_url_network,      NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, UNFIT}},
     {"urls",             NULL,                   check_urls,            {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     {"proxy-rules",      NULL,                   check_proxy_rules,     {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    /* A host on which both meet lacks the port, and its proxy reports that. */
+    {"entry-ports",      NULL,                   check_entry_ports,     {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
     /* Without its passwords, a site stays closed. */
     {"passwords",        check_passwords,        NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   UNFIT}},
     /* The reason of an automatic rollback names them. */
@@ -81,11 +83,14 @@ static const struct check checks[] = {
     {"credentials",      NULL,                   check_credentials,     {REFUSE, SKIP,   REFUSE, REFUSE, SKIP}},
     /* Only POST can wait for the machines' responses. */
     {"programs",         NULL,                   check_programs,        {FORCE,  SKIP,   SKIP,   SKIP,   SKIP}},
+    {"free-ports",       NULL,                   check_free_ports,      {FORCE,  SKIP,   SKIP,   SKIP,   SKIP}},
     {"missing-needs",    NULL,                   check_missing_needs,   {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     /* These advise the author of a file, who has seen the advice for an earlier revision. */
     {"service-network",  check_service_network,  NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
     {"older-proxy",      check_older_proxy,      NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
     {"mirror-advice",    check_mirror_advice,    NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
+    {"tcp-advice",       check_tcp_advice,       NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
+    {"moving-port",      check_moving_port,      NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
     {"state-advice",     check_state_advice,     NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
     {"loose-data",       check_loose_data,       NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
 };

@@ -17,6 +17,9 @@ check_each check_machine_of_cycle, check_needs_cycle;
 /* data.c */
 check_each check_lost_data, check_foreign_data, check_renamed_data;
 check_all check_second_writers;
+/* entry_ports.c */
+check_each check_tcp_advice, check_moving_port;
+check_all check_entry_ports, check_free_ports;
 /* found_data.c */
 check_all check_found_data;
 /* homes.c */

@@ -44,8 +44,7 @@ static bool keeps_a_url(const struct unit_changes *changes, const struct unit_ch
 
     for (size_t i = 0; i < before->count; i++)
         for (size_t j = 0; j < after->count; j++)
-            if (streq(before->urls[i].name, after->urls[j].name) &&
-                streq(before->urls[i].path, after->urls[j].path))
+            if (published_urls_have_same_place(&before->urls[i], &after->urls[j]))
                 return true;
     return false;
 }

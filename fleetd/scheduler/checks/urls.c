@@ -52,16 +52,14 @@ static int claim(struct owners *owners, const char *unit, const struct publish_r
 
     for (size_t i = 0; i < rules->count; i++) {
         const struct published_url *url = &rules->urls[i];
-        _cleanup_(freep) char *place = xasprintf("%s%s", url->name, url->path),
-                              *text = published_url_text(url);
+        _cleanup_(freep) char *place = published_url_place(url), *text = published_url_text(url);
         struct owner *owner = NAME_MAP_ENSURE(&owners->by_place, place, struct owner);
 
         if (owner->unit == NULL)
             owner->unit = unit;
         else if (r == 0 && !is_same_service(unit, owner->unit))
-            r = err_set(err, -EINVAL,
-                        "Publish=%s: it is taken by %s; choose another name or path, or remove it there",
-                        text, owner->unit);
+            r = err_set(err, -EINVAL, "Publish=%s: it is taken by %s; choose another %s, or remove it there",
+                        text, owner->unit, url->entry_port != 0 ? "port" : "name or path");
         if (!owner->has_scheme[url->is_https]) {
             owners->url_count++;
             owners->table_size += LINE_BYTES + strlen(place) + strlen(unit) + strlen(url->redirect ?: "");
@@ -135,7 +133,7 @@ static const struct publish_guard *find_bypassed(const struct publish_rules *rul
     const char *path = strchr(place, '/');
 
     for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++) {
-        if (url->redirect != NULL || strlen(url->name) != (size_t)(path - place) ||
+        if (url->redirect != NULL || url->entry_port != 0 || strlen(url->name) != (size_t)(path - place) ||
             !str_has_prefix(place, url->name) || !published_path_is_within(path, url->path))
             continue;
         for (size_t i = 0; i < rules->guard_count; i++)
@@ -203,9 +201,13 @@ int check_urls(struct unit_changes *changes, struct unit_change **culprit, struc
 
 /* ---- rules ---- */
 
-static const char *first_option(unsigned rules)
+/* "PublishAllow=". The caller owns the text. */
+static char *first_option(unsigned rules)
 {
-    return proxy_rule_option((enum proxy_rule)__builtin_ctz(rules));
+    const enum proxy_rule rule = (enum proxy_rule)__builtin_ctz(rules);
+
+    return rule == PROXY_RULE_TCP ? xstrdup("Publish=" PUBLISH_TCP_PREFIX)
+                                  : xasprintf("%s=", proxy_rule_option(rule));
 }
 
 /* The rules among 'used' that a unit would ignore with these requirements. */
@@ -236,12 +238,13 @@ static int check_running_proxies(const struct unit_changes *changes, unsigned us
 
     REGISTRY_FOREACH (unit, changes->registry, INDEX_PROXIES, "") {
         const unsigned ignored = ignored_by_unit(unit, used);
+        _cleanup_(freep) char *option = ignored != 0 ? first_option(ignored) : NULL;
 
         if (ignored != 0)
             return err_set(err, -EINVAL,
-                           "%s=: %s loads the route table, and would ignore this rule; first apply the "
+                           "%s: %s loads the route table, and would ignore this rule; first apply the "
                            "current proxies (fleetctl add publish), or see ProxyRules= in fleet.unit(5)",
-                           first_option(ignored), unit->name);
+                           option, unit->name);
     }
     return 0;
 }
@@ -262,6 +265,7 @@ int check_proxy_rules(struct unit_changes *changes, struct unit_change **culprit
         used |= own;
     }
     CHANGES_FOREACH (change, changes) {
+        _cleanup_(freep) char *option = NULL;
         unsigned ignored;
 
         if (change->requirements == NULL || ignored_by(change->requirements, ~0u) == 0)
@@ -270,12 +274,13 @@ int check_proxy_rules(struct unit_changes *changes, struct unit_change **culprit
             used |= route_rules_claimed(changes->registry);
         has_claimed = true;
         ignored = ignored_by(change->requirements, used);
+        option = ignored != 0 ? first_option(ignored) : NULL;
         *culprit = change;
         if (ignored != 0)
             return err_set(err, -EINVAL,
-                           "it loads the route table, and would ignore the %s= of other units; use the "
+                           "it loads the route table, and would ignore the %s of other units; use the "
                            "current proxies (fleetctl add publish), or see ProxyRules= in fleet.unit(5)",
-                           first_option(ignored));
+                           option);
     }
     return 0;
 }

@@ -11,7 +11,6 @@
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/urls/responses.h"
 #include "raftstore/registry/sites.h"
-#include "units/health/visit.h"
 
 /* ---- one URL ---- */
 
@@ -150,7 +149,7 @@ void outages_find(const struct scheduler *scheduler, const char *name, struct fi
 {
     const struct registry *registry = scheduler->registry;
     const struct registry_unit *publisher = registry_unit(registry, name);
-    _cleanup_(strlist_done) struct strlist known = {0}, down = {0};
+    _cleanup_(strlist_done) struct strlist known = {0}, pages = {0}, down = {0};
     const struct publish_rules *rules;
     struct url_sight first = {0};
     bool is_unknown = false;
@@ -159,13 +158,15 @@ void outages_find(const struct scheduler *scheduler, const char *name, struct fi
         urls_publisher(registry, publisher) != publisher || !is_started(registry, publisher))
         return;
     rules = &registry_wanted_requirements(publisher)->publish;
-    for (size_t i = 0; i < visit_url_count(rules); i++) {
+    for (size_t i = 0; i < publish_own_count(rules); i++) {
         struct url_sight sight;
 
         if (!registry_site_state(registry, publisher, &rules->urls[i]).has_served)
             continue;
         sight = look_at_url(scheduler, publisher, &rules->urls[i], out);
         strlist_take(&known, published_url_text(&rules->urls[i]));
+        if (rules->urls[i].entry_port == 0)
+            strlist_take(&pages, published_url_text(&rules->urls[i]));
         is_unknown = is_unknown || sight.state == URL_STATE_UNKNOWN;
         if (sight.state >= URL_STATE_UNKNOWN)
             continue;
@@ -181,8 +182,8 @@ void outages_find(const struct scheduler *scheduler, const char *name, struct fi
         add_outage(out, xstrdup("no proxy works on any machine"), &known,
                    grace_of(scheduler, publisher, first))
             ->advice = xstrdup("fleetctl list-applications");
-    else if (problems_proxy_reports_failure(scheduler, name))
-        find_failing_visits(scheduler, publisher, &known, out);
+    else if (pages.count > 0 && problems_proxy_reports_failure(scheduler, name))
+        find_failing_visits(scheduler, publisher, &pages, out);
     /* A new leader cannot tell yet whether the proxies and the site's services work. */
     if (is_unknown || scheduler->index.expected_count > 0)
         findings_add_unknown(out, PROBLEM_SITE_DOWN, "");

@@ -143,7 +143,7 @@ bool urls_before_is_known(const struct review *r, struct effects *out)
     _cleanup_(url_copies_done) struct url_copies copies = urls_list_copies(r->scheduler, r->unit);
     uint64_t end_ms = 0;
 
-    if (r->rollout->at_once)
+    if (r->rollout->at_once || visit_url_count(rules) == 0)
         return true;
     if (r->view->urls_begin_ms == 0)
         r->view->urls_begin_ms = r->scheduler->now_ms;

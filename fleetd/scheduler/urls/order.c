@@ -29,7 +29,7 @@ static void add_if_foreign(const struct publish_rules *rules, const char *claim,
     bool has_name = false;
 
     for (size_t i = 0; i < rules->count; i++) {
-        if (!streq(rules->urls[i].name, name))
+        if (rules->urls[i].entry_port != 0 || !streq(rules->urls[i].name, name))
             continue;
         if (streq(rules->urls[i].path, path))
             return;
@@ -46,7 +46,7 @@ bool urls_fill_order(const struct registry *registry, const struct registry_unit
     _cleanup_(strlist_done) struct strlist claims = {0};
     const struct registry_revision *revision;
 
-    if (rules->count == 0 || registry_level(registry) < FEATURE_LEVEL_URL_VERDICTS)
+    if (visit_url_count(rules) == 0 || registry_level(registry) < FEATURE_LEVEL_URL_VERDICTS)
         return false;
     registry_index_add_keys(registry, INDEX_ROUTES, &claims);
     for (size_t i = 0; i < claims.count; i++)

@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/served_ports.h"
 #include "units/health/visit.h"
+#include "units/port_set.h"
 
 const struct registry_unit *urls_publisher(const struct registry *registry, const struct registry_unit *unit)
 {
@@ -19,8 +20,8 @@ const struct registry_unit *urls_publisher(const struct registry *registry, cons
     return registry_wanted_requirements(publisher)->publish.count > 0 ? publisher : NULL;
 }
 
-const struct publish_rules *urls_on(const struct scheduler *scheduler, const struct host *host,
-                                    const struct registry_unit *instance)
+static const struct requirements *requirements_on(const struct scheduler *scheduler, const struct host *host,
+                                                  const struct registry_unit *instance)
 {
     const struct registry_unit *owner = registry_port_owner(scheduler->registry, instance);
     const struct scheduler_report *report = host_report(host, owner->name);
@@ -29,22 +30,49 @@ const struct publish_rules *urls_on(const struct scheduler *scheduler, const str
     if (report == NULL || host_has_stray(host, owner->name))
         return NULL;
     content = registry_find_content(scheduler->registry, owner, report->hash);
-    return content != NULL ? &registry_requirements(owner, content)->publish : NULL;
+    return content != NULL ? registry_requirements(owner, content) : NULL;
+}
+
+const struct publish_rules *urls_on(const struct scheduler *scheduler, const struct host *host,
+                                    const struct registry_unit *instance)
+{
+    const struct requirements *requirements = requirements_on(scheduler, host, instance);
+
+    return requirements != NULL ? &requirements->publish : NULL;
+}
+
+/* No machine connects to a TCP URL regularly, because sshd and MariaDB punish a client for empty connections.
+ * The probe of the announced port stands in. */
+static struct url_response tcp_response(const struct scheduler_report *report, uint32_t port)
+{
+    if (copy_unserved_ports(report, port) == 0)
+        return (struct url_response){.status = URL_STATUS_ACCEPTED};
+    if (copy_awaits_probe(report))
+        return (struct url_response){.status = URL_STATUS_NONE};
+    return (struct url_response){.status = URL_STATUS_REFUSED, .is_late = copy_has_stopped_serving(report)};
 }
 
 bool urls_response(const struct scheduler *scheduler, const struct host *host,
                    const struct registry_unit *instance, const struct published_url *url,
                    struct url_response *ret)
 {
-    const struct publish_rules *rules = urls_on(scheduler, host, instance);
+    const struct requirements *own = requirements_on(scheduler, host, instance);
     const struct scheduler_report *report =
         host_report(host, registry_port_owner(scheduler->registry, instance)->name);
-    const int index = rules != NULL ? visit_find_url(rules, url) : -1;
+    int index;
 
-    if (index < 0 || !copy_serves(report))
+    if (own == NULL || !copy_serves(report))
         return false;
-    *ret = copy_url_response(report, (size_t)index);
-    return true;
+    if (url->entry_port != 0) {
+        url = publish_find_entry_port(&own->publish, url->entry_port);
+        if (url != NULL)
+            *ret = tcp_response(report, port_set_of_url(url, &own->service));
+        return url != NULL;
+    }
+    index = visit_find_url(&own->publish, url);
+    if (index >= 0)
+        *ret = copy_url_response(report, (size_t)index);
+    return index >= 0;
 }
 
 bool urls_copy_has(const struct host *host, const struct registry_unit *instance,

@@ -31,7 +31,7 @@ static const struct host *find_news(const struct scheduler *scheduler, const str
     const struct registry_revision *rollout =
         registry_rollout(registry_history_owner(scheduler->registry, instance));
 
-    if (site.is_served && site.is_page)
+    if (site.is_served && (site.is_page || url->entry_port != 0))
         return NULL;
     /* A site that recovers during a repair must not fail the copies that have not been asked again yet. */
     if (site.has_served && !site.is_served && rollout != NULL && rollout->state == ROLLOUT_RUNNING)
@@ -68,7 +68,7 @@ static bool add_news(const struct scheduler *scheduler, const struct registry_un
     if (publisher == NULL)
         return false;
     rules = &registry_wanted_requirements(publisher)->publish;
-    for (size_t i = 0; i < visit_url_count(rules); i++) {
+    for (size_t i = 0; i < publish_own_count(rules); i++) {
         unsigned status;
         const struct host *host = find_news(scheduler, instance, &rules->urls[i], &status);
         _cleanup_(freep) char *text = host != NULL ? published_url_text(&rules->urls[i]) : NULL;

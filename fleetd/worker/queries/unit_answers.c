@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/credentials/credstore.h"
+#include "fleetd/agent/ports/listener.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/move/needs.h"
 #include "fleetd/worker/queries/connect.h"
@@ -32,6 +33,7 @@
 #include "raftstore/registry/runs.h"
 #include "units/addon.h"
 #include "units/name.h"
+#include "units/publish.h"
 #include "units/quadlet/quadlet.h"
 #include "units/text.h"
 
@@ -315,6 +317,16 @@ static void add_program(json_t *response, const char *name)
         json_object_set_new(response, PROGRAM_SYSTEM_KEY, read_systems());
 }
 
+static void add_port(json_t *response, const char *name)
+{
+    const char *port = name + strlen(PORT_QUERY_PREFIX), *colon = strchr(port, ':');
+    unsigned number;
+
+    if (colon != NULL && text_number(port, colon, UINT16_MAX, &number))
+        json_object_set_new(response, name,
+                            json_boolean(port_listener_exactly(number, colon + 1) == LISTENER_STRANGER));
+}
+
 /* A host that cannot tell may have the credential or secret. */
 static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json_t **ret)
 {
@@ -330,6 +342,10 @@ static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json
 
         if (str_has_prefix(name, PROGRAM_QUERY_PREFIX)) {
             add_program(*ret, name);
+            continue;
+        }
+        if (str_has_prefix(name, PORT_QUERY_PREFIX)) {
+            add_port(*ret, name);
             continue;
         }
         may_have = is_secret || credstore_may_have(name);

@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/health/url_fetch.h"
+#include "fleetd/agent/ports/listener.h"
 #include "protocol/url_probe.h"
 #include "units/health/visit.h"
 
@@ -180,6 +181,30 @@ static json_t *answer_visit(const Fleet__UrlProbe *probe, int cancel_fd)
     return json_pack("{s:i, s:b}", "status", (int)visit.status, "redirected", visit.redirects > 0);
 }
 
+/* Another program's greeting must not count as that of an instance. */
+static unsigned probe_tcp(const Fleet__UrlProbe *probe, int cancel_fd)
+{
+    const uint64_t wait_ms = url_visit_wait_ms(probe->wait_ms);
+    _cleanup_(connection_done) struct connection c = {
+        .fd = -1, .cancel_fd = cancel_fd, .end_ms = now_ms() + MIN(wait_ms, URL_PROBE_QUIET_MS)};
+    ssize_t size;
+    char byte;
+
+    switch (port_listener_exactly(probe->port, probe->tcp_proxy)) {
+    case LISTENER_NONE: return URL_STATUS_REFUSED;
+    case LISTENER_STRANGER: return URL_STATUS_STRANGER;
+    case LISTENER_OWN: break;
+    }
+    if (!connect_to_proxy(&c, probe->port))
+        return now_ms() >= c.end_ms ? URL_STATUS_TIMED_OUT : URL_STATUS_REFUSED;
+    if (!await(&c, POLLIN))
+        return wait_ms >= URL_PROBE_QUIET_MS ? URL_STATUS_ACCEPTED : URL_STATUS_TIMED_OUT;
+    size = read(c.fd, &byte, 1);
+    if (size > 0)
+        return URL_STATUS_ACCEPTED;
+    return size < 0 && errno == ECONNREFUSED ? URL_STATUS_REFUSED : URL_STATUS_CLOSED;
+}
+
 static bool is_valid(const Fleet__UrlProbe *probe)
 {
     if (probe == NULL)
@@ -192,6 +217,8 @@ static bool is_valid(const Fleet__UrlProbe *probe)
 
 json_t *url_probe_answer(const Fleet__UrlProbe *probe, int cancel_fd)
 {
+    if (probe != NULL && probe->tcp_proxy[0] != '\0')
+        return json_pack("{s:i}", "status", (int)probe_tcp(probe, cancel_fd));
     if (!is_valid(probe))
         return json_pack("{s:i}", "status", (int)URL_PROBE_NO_PROXY);
     return probe->n_routes > 0 ? answer_visit(probe, cancel_fd) : answer_request(probe, cancel_fd);

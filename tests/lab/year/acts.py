@@ -30,6 +30,9 @@ POSTS = "upper/var/lib/private/posts"  # In Host.dir.
 JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
 CONNECT = "fleetctl run -q --like=postgres-admin connect"
 PEER = "[Service]\nExecStart=/bin/sh %Y/peer.sh\n[X-Fleet]\nReplicas=3\nConflicts=blog-peer@*\nAnnounce=8002\nUpdateWatchSec=1s\n"
+BROKER = ("[Service]\nExecStart=socat TCP-LISTEN:${PORT},reuseaddr,fork PIPE\n"
+          "[X-Fleet]\nAnnounce=1883\nDynamicPort=yes\nPublish=tcp://broker.test:1883\nUpdateWatchSec=1s\n")
+OLD_FILE = "/etc/systemd/system/report.service"
 PEER_SCRIPT = """\
 until [ "$(getent ahostsv4 all.blog-peer.fleet.internal | grep -c STREAM)" = 3 ]; do sleep 1; done
 exec socat TCP-LISTEN:8002,reuseaddr,fork PIPE
@@ -727,6 +730,44 @@ def reach_another_application(judge: Judge) -> None:
     judge.require(2, "refused" in said, f"the shop is not refused at the blog: {said}")
     judge.require(3, holds_within(SERVE_S, lambda: "Needs=-blog-web" in judge.site.shell("fleetctl status shop-web")),
                   "status does not explain the refusal")
+
+
+@act(seeds="13")
+def publish_port(judge: Judge) -> None:
+    """A program of one server has the port at first. That stops no site."""
+    def serves(host: Host) -> bool:
+        return judge.site.outside.run(["socat", "-t3", "-", f"TCP:{host.ip}:1883"], input="ping", check=False).stdout == "ping"
+
+    busy, *others = judge.site.servers
+    busy.run(["systemd-run", "--unit=old-broker", "--collect", "socat", "TCP-LISTEN:1883,reuseaddr,fork", "SYSTEM:echo old"])
+    assert holds_within(SERVE_S, lambda: busy.run(["ss", "-Hltn", "sport = 1883"]).stdout, 0.2), "old-broker does not listen"
+    judge.site.write("broker/broker.service", BROKER)
+    refused = judge.run("fleetctl apply broker/", may_fail=True)
+    judge.require(2, refused.status == 1 and busy.name in refused.output, "apply does not name the host whose port is taken")
+    judge.run("fleetctl apply --force broker/")
+    judge.require(2, all(map(serves, others)), "a server with a free port does not serve it")
+    busy.systemctl("stop", "old-broker")
+    judge.require(2, holds_within(SERVE_S, lambda: serves(busy)), f"{busy.name} does not serve the port that has become free")
+    judge.run("fleetctl destroy broker/; rm -r broker")
+
+
+@act(seeds="23")
+def leave_old_unit_file(judge: Judge) -> None:
+    """Each server has a disabled file from the time before fleet."""
+    def runs_on() -> list[str]:
+        return [host.read(f"/proc/{host.main_pid('report.service')}/cmdline").split("\0")[1]
+                for host in judge.site.servers if host.is_active("report.service")]
+
+    for host in judge.site.servers:
+        host.write(OLD_FILE, "[Service]\nExecStart=/bin/sleep 1000\n[Install]\nWantedBy=multi-user.target\n")
+    judge.site.write("report/report.service", "[Service]\nExecStart=/bin/sleep 2000\n[X-Fleet]\nUpdateWatchSec=1s\n")
+    refused = judge.run("fleetctl apply report/", may_fail=True)
+    judge.require(2, refused.status == 1 and OLD_FILE in refused.output and not runs_on(), "apply does not refuse the old file")
+    for host in judge.site.servers:
+        host.run(["rm", OLD_FILE])
+    judge.run("fleetctl apply report/")
+    judge.require(2, runs_on() == ["2000"], f"the report runs as {runs_on()}")
+    judge.run("fleetctl destroy report/; rm -r report")
 
 
 @act(seeds="112233")

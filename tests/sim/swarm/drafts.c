@@ -74,13 +74,16 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_PREPARE_TIMEOUT] = {6, ANY, 0, {"10s", "1h"}},
     [XFLEET_DYNAMIC_PORT] = {2, LASTING, 0, {"yes", "yes", "yes", "no"}},
     [XFLEET_STICKY] = {5, PLACED, 0, {"yes", "yes", "yes", "no"}},
-    [XFLEET_PUBLISH] = {8, LASTING, 0, {"https://a.test", "https://a.test/api", "http://b.test http"}},
+    [XFLEET_PUBLISH] = {8,
+                        LASTING,
+                        0,
+                        {"https://a.test", "https://a.test/api", "http://b.test http", "tcp://c.test:2222"}},
     [XFLEET_MAY_SET_CREDENTIAL] = {16, ANY, 0, {"own.*", "own.%p"}},
     [XFLEET_UPDATE_FAILS_ON] = {16, ANY, 0, {"any"}}, /* The laws of rollouts do not describe "all". */
     [XFLEET_ADD_ON] = {40, ANY, 0, {"alerts 1"}},
     [XFLEET_REQUIRES_PROGRAM] = {40, ANY, 0, {"curl"}},
     [XFLEET_MOUNT_CREDENTIALS] = {40, ANY, 0, {"no"}}, /* The simulated systemd has no mounts. */
-    [XFLEET_PROXY_RULES] = {40, ANY, 0, {"allow password redirect"}},
+    [XFLEET_PROXY_RULES] = {40, ANY, 0, {"allow password redirect tcp"}},
     [XFLEET_PUBLISH_ALLOW] = {40, LASTING, 0, {"192.0.2.0/24"}},
     [XFLEET_PUBLISH_PASSWORD] = {40, LASTING, 0, {"/admin staff"}},
     [XFLEET_PUBLISH_REDIRECT] = {40, LASTING, 0, {"www"}},

@@ -8,6 +8,7 @@ API_TESTS = \
 	tests/unit/api/test-cluster \
 	tests/unit/api/test-credentials \
 	tests/unit/api/test-dry-run \
+	tests/unit/api/test-entry-ports \
 	tests/unit/api/test-events \
 	tests/unit/api/test-containers \
 	tests/unit/api/test-homes \

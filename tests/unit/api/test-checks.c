@@ -129,6 +129,20 @@ static void hosts_lack_dig(struct world *world)
     world->host_response = "{\"program:dig\":false,\":system\":\"rocky rhel fedora\"}";
 }
 
+static void hosts_have_sshd(struct world *world)
+{
+    world->host_response = "{\"port:22:\":true}";
+}
+
+static void hosts_have_podman(struct world *world)
+{
+    ask(world, "PATCH", V1 "/machines",
+        "[{\"op\":\"add\",\"path\":\"/" ID_A "/metadata/podman\",\"value\":{\"value\":\"5.4.2\"}},"
+        " {\"op\":\"add\",\"path\":\"/" ID_B "/metadata/podman\",\"value\":{\"value\":\"5.4.2\"}}]");
+    assert_true(world->status < 300);
+    world->host_response = "{}";
+}
+
 static void has_removed_key(struct world *world)
 {
     Fleet__SetCredential set = FLEET__SET_CREDENTIAL__INIT;
@@ -171,6 +185,8 @@ static const struct fault faults[] = {
      .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
     {"proxy-rules", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishAllow=192.0.2.1\n", .said = "would ignore this rule",
      .other = RUNS "LoadCredential=fleet.routes\n" FLEET "ProxyRules=password redirect\n"},
+    {"entry-ports", "RRW--", X, RUNS, RUNS FLEET "Announce=2222\n", .said = "which the proxies need for Publish=tcp:// of other.service: add DynamicPort=yes",
+     .other = RUNS FLEET "Announce=22\nPublish=tcp://a.test:2222\n"},
     {"passwords", "RRW-R", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishPassword=staff\n", .said = "publish.password.staff"},
     {"lost-guards", "W-W--", X, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishAllow=192.0.2.1\n",
      RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "removes the PublishAllow="},
@@ -208,11 +224,17 @@ static const struct fault faults[] = {
     {"credentials", "R-RR-", X, RUNS, RUNS "LoadCredential=key\n", .said = "credential key", .prepare = has_removed_key},
     {"programs", "R----", X, RUNS, RUNS FLEET "RequiresProgram=dig bind9-dnsutils fedora:bind-utils\nMachineMetadata=hostname=alpha\n",
      .said = "alpha lacks dig (there: dnf install bind-utils)", .prepare = hosts_lack_dig},
+    {"free-ports", "R----", X, RUNS, RUNS FLEET "Announce=2200\nPublish=tcp://a.test:22\n", .said = "another program listens on that port on alpha, beta",
+     .prepare = hosts_have_sshd},
     {"missing-needs", "W-W--", X, RUNS, RUNS FLEET "Needs=nothing\n", .said = "no stored unit"},
     {"service-network", "W----", X, RUNS, RUNS FLEET "Announce=80\nDynamicPort=yes\n", .said = "only in SRV records", .prepare = has_no_network},
     {"older-proxy", "W----", X, CONTAINER("x", "x"), CONTAINER("x", "x") FLEET "RestrictServices=yes\n", .said = "proxies are older",
      .other = RUNS "LoadCredential=fleet.routes\n" FLEET "AddOn=publish 1\n"},
     {"mirror-advice", "W----", X, STATE("x"), STATE("x") "WatchdogSec=5\n" MIRRORED, .said = "longer than WatchdogSec= allows"},
+    {"tcp-advice", "W----", X, RUNS, RUNS FLEET "Announce=22\nPublish=tcp://a.test:2222\n", .said = "tcp://a.test:2222 is open to the internet",
+     .prepare = hosts_have_sshd},
+    {"moving-port", "W----", X, CONTAINER("x", "x\nVolume=d:/d"), CONTAINER("x", "x\nVolume=d:/d\nPublishPort=2222:22") MIRRORED, .said = "Publish=tcp://NAME:2222",
+     .prepare = hosts_have_podman},
     {"state-advice", "W----", XS, REPLICAS, STATE("x") FLEET "Replicas=2\n", .said = "instances on one machine share"},
     {"loose-data", "W----", X, RUNS, RUNS "ReadWritePaths=-/var/lib/redis\n", .said = "/var/lib/redis stays behind"},
 };
