@@ -35,6 +35,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/notation.c fleetctl/compose/notation.h \
 	fleetctl/compose/notes.c fleetctl/compose/notes.h \
 	fleetctl/compose/places.c fleetctl/compose/places.h \
+	fleetctl/compose/private_values.c fleetctl/compose/private_values.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
 	fleetctl/compose/reach.c fleetctl/compose/reach.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
@@ -53,6 +54,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/docker.c fleetctl/convert/docker.h \
 	fleetctl/convert/draft.c fleetctl/convert/draft.h \
 	fleetctl/convert/drift.c fleetctl/convert/drift.h \
+	fleetctl/convert/env_files.c fleetctl/convert/env_files.h \
 	fleetctl/convert/final_check.c fleetctl/convert/final_check.h \
 	fleetctl/convert/fleet_keys.c fleetctl/convert/fleet_keys.h \
 	fleetctl/convert/image.c fleetctl/convert/image.h \
@@ -112,6 +114,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/builds/build_file.c fleetctl/builds/build_file.h \
 	fleetctl/builds/builder.c fleetctl/builds/builder.h \
 	fleetctl/builds/builds.c fleetctl/builds/builds.h \
+	fleetctl/builds/exposed_files.c fleetctl/builds/exposed_files.h \
 	fleetctl/builds/platform.c fleetctl/builds/platform.h \
 	fleetctl/builds/recipe.c fleetctl/builds/recipe.h \
 	fleetctl/builds/scratch.c fleetctl/builds/scratch.h \

@@ -22,6 +22,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/port_check.h \
 	protocol/unit_log.c protocol/unit_log.h \
 	protocol/url_probe.h \
+	protocol/variables_file.c protocol/variables_file.h \
 	protocol/move_task.h \
 	protocol/private_ports.c protocol/private_ports.h \
 	protocol/record_queue.c protocol/record_queue.h \

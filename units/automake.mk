@@ -17,6 +17,7 @@ units_libunits_a_SOURCES = \
 	units/file.c units/file.h \
 	units/dynamic_user.c units/dynamic_user.h \
 	units/files/images.h units/files/manifest.c units/files/manifest.h \
+	units/files/private_paths.c units/files/private_paths.h \
 	units/files/named_paths.c units/files/named_paths.h \
 	units/files/path_warnings.c \
 	units/health/first_check.c units/health/first_check.h \

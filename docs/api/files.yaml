@@ -43,6 +43,7 @@ paths:
     get:
       operationId: getSmallFile
       summary: Read a small file or a manifest
+      description: A file with the values of a Compose service's `env_file` needs the role operator.
       x-role: viewer
       parameters:
         - {name: sha256, in: path, required: true, schema: {$ref: Sha256}}

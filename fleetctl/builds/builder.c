@@ -117,7 +117,7 @@ static void take_fingerprint(struct build *build, const json_t *image)
             json_object_set(facts, key, value);
     text = json_dumps(facts, JSON_COMPACT | JSON_SORT_KEYS);
     file_hash(text, strlen(text), hash);
-    memcpy(build->fingerprint, hash, FINGERPRINT_SIZE);
+    memcpy(build->fingerprint, hash, IMAGE_FINGERPRINT_SIZE);
 }
 
 static int inspect(struct build *build, const char *platform, struct err *err)

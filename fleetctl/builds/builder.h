@@ -7,9 +7,6 @@
 #include "fleetctl/builds/recipe.h"
 #include "fleetctl/files/image_files.h"
 
-#define SHORT_ID_SIZE    12 /* Hex digits, as the builders print an image's ID. */
-#define FINGERPRINT_SIZE 20
-
 /* An image in the builder's storage. All zero is the initial state. */
 struct build {
     const char *program;
@@ -18,7 +15,7 @@ struct build {
     char id[FILE_HASH_SIZE]; /* The builder's. After builder_save(), the hash of the image's configuration. */
     /* Of the layers and of the settings for containers. Unlike the ID, it ignores the time and the provenance
      * of the build. */
-    char fingerprint[FINGERPRINT_SIZE + 1];
+    char fingerprint[IMAGE_FINGERPRINT_SIZE + 1];
     json_t *settings;         /* For containers: "Env", "Labels" and so on. */
     struct image_files saved; /* Empty before builder_save(). */
     bool is_first;            /* After builder_prune(): the builder has no other image of the recipe. */

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetctl/builds/build_file.h"
 #include "fleetctl/builds/builder.h"
+#include "fleetctl/builds/exposed_files.h"
 #include "fleetctl/builds/platform.h"
 #include "fleetctl/builds/stored_image.h"
 #include "fleetctl/changes/dropin_files.h"
@@ -152,10 +153,6 @@ static int use_saved(const struct target *t, const struct build *build)
                       build->is_first || strlist_has(&t->recipe->options, "--no-cache")
                           ? ": without the previous build's cache, even unchanged sources give a new image"
                           : ""));
-    else
-        print_once(t->ctl, true,
-                   xstrdup("every user of a unit's machines can read its built image: keep secrets out of "
-                           "the image's files and build arguments"));
     return manifest_finish(&t->image->manifest, t->err);
 }
 
@@ -196,7 +193,7 @@ static int run_builder(const struct target *t, struct build *build, const char *
     const struct build_options options = {.platform = platform,
                                           .pulls = t->ctl->options.pull,
                                           .is_copy = t->as != NULL || t->recipe->is_preview};
-    _cleanup_(strlist_done) struct strlist exposed = {0};
+    _cleanup_(strlist_done) struct strlist warnings = {0};
     int r = builder_choose(build, t->recipe, t->err);
 
     if (r < 0)
@@ -208,12 +205,9 @@ static int run_builder(const struct target *t, struct build *build, const char *
     r = builder_build(build, t->recipe, &options, t->err);
     if (r == 0)
         builder_prune(build, t->stored->value ?: "");
-    recipe_list_exposed(t->recipe, builder_is_podman(build), &exposed);
-    for (size_t i = 0; i < exposed.count; i++)
-        print_once(t->ctl, true,
-                   xasprintf("the build can copy %s/%s into the image, which every user of its machines can "
-                             "read: add %s to .dockerignore",
-                             t->recipe->context, exposed.items[i], exposed.items[i]));
+    exposed_files_warn(t->recipe, builder_is_podman(build), &warnings);
+    for (size_t i = 0; i < warnings.count; i++)
+        print_once(t->ctl, true, xstrdup(warnings.items[i]));
     return r;
 }
 

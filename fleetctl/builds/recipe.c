@@ -3,17 +3,13 @@
 
 #include "fleetctl/builds/recipe.h"
 
-#include <fcntl.h>
 #include <fnmatch.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
-#include "base/file.h"
 #include "fleetctl/convert/passwords.h"
-#include "fleetctl/files/private_files.h"
-
-#define IGNORE_FILE_MAX ((size_t)1 << 20)
 
 /* These variables control the builder, or the programs that it starts. */
 #define BUILDER_VARIABLES                                                                              \
@@ -118,63 +114,4 @@ int recipe_complete(struct recipe *recipe, struct err *err)
     return recipe_is_url(recipe->file) || access(recipe->file, R_OK) == 0
                ? 0
                : err_set(err, -EINVAL, "cannot read %s: %m", recipe->file);
-}
-
-/* The builder reads only the first of these files that exists. */
-static void read_ignored(const struct recipe *recipe, bool is_podman, struct strlist *ret)
-{
-    _cleanup_(freep) char *directory = xasprintf("%s/", recipe->context);
-    const char *const stems[] = {recipe->file ?: directory, directory};
-
-    for (size_t i = 0; i < 2 * ARRAY_SIZE(stems); i++) {
-        _cleanup_(freep) char *path = xasprintf("%s.%signore", stems[i / 2],
-                                                is_podman && i % 2 == 0 ? "container" : "docker"),
-                              *text = NULL;
-
-        if (file_read_at(AT_FDCWD, path, FILE_REGULAR, IGNORE_FILE_MAX, &text, NULL) < 0)
-            continue;
-        for (char *c = text; (c = strchr(c, '\r')) != NULL;)
-            *c = '\n';
-        strlist_add_split(ret, text, '\n');
-        return;
-    }
-}
-
-/* For a path within the context. The last pattern that matches decides. */
-static bool is_ignored(const struct strlist *patterns, const char *path)
-{
-    for (size_t i = patterns->count; i-- > 0;) {
-        const bool is_exception = patterns->items[i][0] == '!';
-        const char *start = patterns->items[i] + is_exception, *rest = path;
-        const bool has_any_depth = strstr(start, "**/") != NULL;
-        _cleanup_(freep) char *pattern = NULL;
-
-        while (start[0] == '/' || str_has_prefix(start, "./") || str_has_prefix(start, "**/"))
-            start = strchr(start, '/') + 1;
-        pattern = xstrndup(start, strlen(start) - str_has_suffix(start, "/"));
-        for (; rest != NULL; rest = has_any_depth ? strchr(rest + 1, '/') : NULL)
-            if (fnmatch(pattern, rest + (rest[0] == '/'), FNM_PATHNAME | FNM_LEADING_DIR) == 0)
-                return !is_exception;
-    }
-    return false;
-}
-
-void recipe_list_exposed(const struct recipe *recipe, bool is_podman, struct strlist *ret)
-{
-    _cleanup_(closedirp) DIR *dir = opendir(recipe->context);
-    _cleanup_(freep) char *context = realpath(recipe->context, NULL);
-    _cleanup_(strlist_done) struct strlist patterns = {0};
-
-    read_ignored(recipe, is_podman, &patterns);
-    DIRECTORY_FOREACH (entry, dir)
-        if (private_files_is_dotenv(entry->d_name) && !is_ignored(&patterns, entry->d_name))
-            strlist_add(ret, entry->d_name);
-    for (size_t i = 0; i < recipe->secret_files.count && context != NULL; i++) {
-        _cleanup_(freep) char *real = realpath(recipe->secret_files.items[i], NULL);
-        const char *rest = real != NULL ? local_tree_below(real, context) : NULL;
-
-        if (rest != NULL && strlen(rest) > 1 && !is_ignored(&patterns, rest + 1))
-            strlist_add(ret, rest + 1);
-    }
-    strlist_sort(ret);
 }

@@ -30,7 +30,3 @@ int recipe_add_argument(struct recipe *recipe, const char *name, const char *val
 
 /* Checks the context, and finds its Dockerfile. Fails with -EINVAL and a text. */
 int recipe_complete(struct recipe *recipe, struct err *err);
-
-/* Appends the secret files that the build can copy, and those such as .env at the top of the context. The
- * paths are relative to the context. */
-void recipe_list_exposed(const struct recipe *recipe, bool is_podman, struct strlist *ret);

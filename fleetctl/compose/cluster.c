@@ -31,7 +31,8 @@ static int read_file(struct ctl *ctl, const struct unit_file *unit, const char *
     entry = manifest_find(&manifest, name);
     if (entry == NULL || !manifest_entry_is_small(entry))
         return 0;
-    return stored_file_read(ctl, entry->hash, ret, err);
+    r = stored_file_read(ctl, entry->hash, ret, err);
+    return r < 0 && ctl_api_status(ctl->api) == 403 ? -EACCES : r;
 }
 
 int compose_cluster_put_credential(struct ctl *ctl, const char *name, const json_t *body, struct err *err)

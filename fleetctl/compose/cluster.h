@@ -11,7 +11,7 @@ struct compose_cluster {
     /* Reads an object of the API, or all pages of its list 'key'. */
     int (*get)(struct ctl *ctl, const char *path, const char *key, json_t **ret, struct err *err);
 
-    /* Appends the small file 'name' of a stored unit, if it has one. */
+    /* Appends the small file 'name' of a stored unit, if it has one. -EACCES: the user may not read it. */
     int (*read_file)(struct ctl *ctl, const struct unit_file *unit, const char *name, struct strbuf *ret,
                      struct err *err);
 

@@ -5,6 +5,7 @@
 
 #include "fleetctl/builds/builds.h"
 #include "fleetctl/compose/notes.h"
+#include "fleetctl/compose/private_values.h"
 #include "fleetctl/compose/programs.h"
 #include "fleetctl/compose/reach.h"
 #include "fleetctl/convert/secrets.h"
@@ -34,6 +35,7 @@ static void add_record(struct compose *c, struct compose_unit *unit)
             if (!strlist_has(&unit->draft->lacking, option->value)) /* It may be a build argument. */
                 record_add(unit->file, RECORD_GIVEN, option->value);
     record_image(c, unit);
+    private_values_record(unit);
     compose_notes_record(c, unit->file);
     NAME_SET_FOREACH (target, &unit->draft->implied)
         record_add(unit->file, RECORD_IMPLIED, target->name);
@@ -47,8 +49,7 @@ static void add_record(struct compose *c, struct compose_unit *unit)
 /* Image= has the ID of a built image. */
 static bool is_unchanged(const struct compose_unit *old, const struct compose_unit *new)
 {
-    return old != NULL && old->rules->quadlet != NULL &&
-           record_has(old->file, RECORD_CHECKSUM, new->draft->checksum) &&
+    return old != NULL && old->rules->quadlet != NULL && private_values_match(old, new) &&
            ((quadlet_pulls(old->rules->quadlet) && quadlet_pulls(new->rules->quadlet)) ||
             streq(old->rules->quadlet->image, new->rules->quadlet->image));
 }
@@ -134,6 +135,7 @@ void compose_keep(struct compose *c)
         }
     }
     reach_explain(c, is_edited);
+    private_values_explain(c);
     NAME_MAP_FOREACH (struct compose_unit, new, &c->edit.after)
         if (new->is_kept)
             take_stored(compose_stored(c, new->name), new);

@@ -3,9 +3,11 @@
 
 #include "fleetctl/compose/source.h"
 
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 
+#include "base/hex.h"
 #include "base/utf8.h"
 #include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/apply_as.h"
@@ -80,6 +82,28 @@ static const struct unit_file *find_stored(struct project *p, const char *name)
     const struct compose_unit *unit = compose_stored(CONTAINER_OF(p, struct compose, project), name);
 
     return unit != NULL ? unit->file : NULL;
+}
+
+static int read_stored_file(struct project *p, const struct unit_file *unit, const char *path,
+                            struct strbuf *ret)
+{
+    struct compose *c = CONTAINER_OF(p, struct compose, project);
+    struct err err = {0};
+    const int r = c->result ?: c->cluster->read_file(c->ctl, unit, path, ret, &err);
+
+    if (r < 0 && r != -EACCES && c->result == 0)
+        c->result = err_set(&c->err, r, "%s", err_text(&err, r));
+    return r;
+}
+
+static int make_salt(struct project *p, struct err *err)
+{
+    uint8_t bytes[sizeof p->salt / 2];
+
+    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
+        return err_set(err, -EIO, "cannot get random bytes: %m");
+    id_to_hex(bytes, sizeof bytes, p->salt);
+    return 0;
 }
 
 static bool has_credential(struct project *p, const char *name)
@@ -193,7 +217,7 @@ static int read_file(struct apply_source *source, struct apply_request *request,
     struct compose *c = compose_of(source);
     int code = CTL_EXIT_FAILED;
 
-    c->result = read_arguments(c, args, &c->err);
+    c->result = read_arguments(c, args, &c->err) ?: make_salt(&c->project, &c->err);
     if (c->result == 0)
         c->result = make_directory(c, &request->files, &c->err);
     if (c->result == 0 && convert(c, args->items[0]))
@@ -347,6 +371,7 @@ struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cl
                                   .notation = &compose_notation,
                                   .preview = ctl->options.as,
                                   .find_stored = find_stored,
+                                  .read_stored_file = read_stored_file,
                                   .has_credential = has_credential,
                                   .knows_all_ports = knows_all_ports,
                                   .renews_all = ctl->options.regenerate,

@@ -95,12 +95,35 @@ static void add_routes(struct draft *d)
                             strchr(route->guards[i], '=') + 1);
 }
 
+/* Viewers see the checksum, so it has only the names of private variables, unless 'is_public'. */
+static const char *hash_inputs(struct draft *d, bool is_public)
+{
+    struct project *p = d->project;
+    _cleanup_(strlist_done) struct strlist lines = {0};
+    const size_t count = d->inputs.count;
+    char hash[FILE_HASH_SIZE];
+    const char *text;
+
+    for (size_t i = 0; i < d->private.own.count; i++) {
+        const struct variables_entry *entry = &d->private.own.entries[i];
+
+        if (entry->kind == VARIABLES_VALUE)
+            draft_add_input(d, project_text(p, "%s/%s", is_public ? "environment" : "private", entry->name),
+                            is_public ? entry->text : "");
+    }
+    strlist_copy(&lines, &d->inputs);
+    while (d->inputs.count > count)
+        free(d->inputs.items[--d->inputs.count]);
+    strlist_sort(&lines);
+    text = project_keep(p, strlist_join(&lines, ""));
+    file_hash(text, strlen(text), hash);
+    return project_text(p, "%s", hash);
+}
+
 void checksum_compute(struct draft *d)
 {
     struct project *p = d->project;
     struct node *networks = node_child(d->node, "networks");
-    char hash[FILE_HASH_SIZE];
-    const char *text;
 
     if (!p->is_direct)
         return;
@@ -111,8 +134,6 @@ void checksum_compute(struct draft *d)
         add_definition(d, "networks", network->key);
     if (networks == NULL)
         add_definition(d, "networks", "default");
-    strlist_sort(&d->inputs);
-    text = project_keep(p, strlist_join(&d->inputs, ""));
-    file_hash(text, strlen(text), hash);
-    d->checksum = project_text(p, "%s", hash);
+    d->public_checksum = hash_inputs(d, true);
+    d->checksum = hash_inputs(d, !p->has_private_files);
 }

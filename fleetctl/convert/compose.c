@@ -172,6 +172,8 @@ void compose_convert(struct project *p, const char *file_name)
     read_project(p, file_name, &top);
     if (p->error != NULL)
         return;
+    p->has_all_ports = p->knows_all_ports == NULL || p->knows_all_ports(p);
+    p->has_private_files = p->is_direct && p->has_all_ports; /* They have one feature level. */
     proxy_leave_out(p, &top);
     docker_read(p, &top);
     mounts_learn_secrets(p);

@@ -39,6 +39,11 @@ void draft_done(void *draft)
     json_decref(d->image);
     name_map_done(&d->stored_secrets, NULL);
     name_set_done(&d->implied);
+    strlist_done(&d->private.paths);
+    name_set_done(&d->private.absent);
+    name_set_done(&d->private.names);
+    variables_file_done(&d->private.own);
+    variables_file_done(&d->private.stored);
     strlist_done(&d->inputs);
     strlist_done(&d->given);
     strlist_done(&d->lacking);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleetctl/convert/node.h"
+#include "protocol/variables_file.h"
 
 /* Podman runs as root, on a machine that may hold all credentials of the cluster. So each value that could
  * reach the machine gets this warning, unless it is known to be harmless. */
@@ -16,6 +17,16 @@ enum note_kind {
     NOTE_WARNING,
     NOTE_OMISSION, /* A warning that a key has no effect, or a repair is lacking. Each "apply" repeats it. */
     NOTE_BLOCKER,
+};
+
+/* What a service has from its env_file (env_files.h). */
+struct private_variables {
+    struct strlist paths;         /* Of the files, in their order. */
+    struct name_set absent;       /* Those that neither this computer nor the stored unit has. */
+    struct name_set names;        /* Of the variables in the files. */
+    struct variables_file own;    /* The values and outlines of the private variables. */
+    struct variables_file stored; /* The private file of the stored unit. */
+    bool is_unknown;              /* The user may not read that. */
 };
 
 struct draft {
@@ -60,7 +71,9 @@ struct draft {
     struct strlist inputs;          /* The lines of its checksum. */
     struct strlist given,
         lacking; /* The variables and environment files that this computer has, and lacks. */
+    struct private_variables private;
     const char *checksum;
+    const char *public_checksum; /* That of a unit with the private values in its text. */
     unsigned need_count;
     bool is_job, has_replicas, is_global, has_data, is_announced;
     bool keeps_data;        /* It writes some of its data. */

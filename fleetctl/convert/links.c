@@ -692,7 +692,6 @@ static void note_unreachable(struct draft *d)
 
 void links_connect(struct project *p)
 {
-    p->has_all_ports = p->knows_all_ports == NULL || p->knows_all_ports(p);
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
         fleet_keys_tie(d);
         read_words(d);

@@ -8,6 +8,7 @@
 
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
+#include "fleetctl/convert/env_files.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/placeholders.h"
 #include "fleetctl/convert/secrets.h"
@@ -96,21 +97,6 @@ static const char *as_json(struct project *p, char *const *words, size_t count)
 
 /* ---- variables ---- */
 
-static void read_environment_file(struct draft *d, struct node *item)
-{
-    struct project *p = d->project;
-    struct node *map = item->kind == NODE_MAP ? item : NULL, *required = node_get(p, map, "required");
-    const char *path = project_locate(p, item->at, node_text(p, node_get(p, map, "path") ?: item));
-    const bool exists =
-        variables_read(p, path, streq(node_get_text(p, map, "format"), "raw"), &d->environment);
-
-    if (required != NULL)
-        strlist_add(exists ? &d->given : &d->lacking, project_strip(p, "./", path, ""));
-    if (!exists && (required == NULL || node_is_true(p, required)))
-        draft_note(d, NOTE_BLOCKER, item->at, "env_file %s does not exist: create it" AND_CONVERT_AGAIN,
-                   path);
-}
-
 /* Whether the cluster has a value for the service's variable. An empty password is none. */
 static bool is_stored(struct draft *d, const char *name)
 {
@@ -124,7 +110,7 @@ static bool is_stored(struct draft *d, const char *name)
         if (str_has_prefix(stored.items[i], prefix) &&
             !(password_is_name(name) && streq(stored.items[i], prefix)))
             return true;
-    return secrets_find_stored(d, name) != NULL ||
+    return secrets_find_stored(d, name) != NULL || env_files_have_stored(d, name) ||
            (password_is_name(name) && p->has_credential(p, secrets_new_name(d, name)));
 }
 
@@ -149,10 +135,10 @@ void process_read_variables(struct draft *d)
     struct project *p = d->project;
     struct node *environment = node_get(p, d->node, "environment");
 
-    NODE_FOREACH (item, node_get(p, d->node, "env_file"))
-        read_environment_file(d, item);
+    env_files_read(d);
     NODE_FOREACH (item, environment) {
         const char *value, *name = node_pair(p, environment, item, &value);
+        const bool is_private = env_files_supply(d, item, name, value);
 
         value = value ?: inherited_value(d, name);
         /* A secret such as ${DATABASE_URL:-sqlite:///dev.db}, which neither its name nor its default shows.
@@ -166,8 +152,10 @@ void process_read_variables(struct draft *d)
         if (value == NULL)
             name_map_remove(&d->environment, name_map_get(&d->environment, name));
         else if (project_spend(p, item->at, strlen(value)))
-            variable_set(&d->environment, name, value, item->at);
+            *NAME_MAP_ENSURE(&d->environment, name, struct variable) =
+                (struct variable){.value = value, .at = item->at, .is_private = is_private};
     }
+    env_files_fill_gaps(d);
 }
 
 void process_read(struct draft *d)
@@ -230,12 +218,16 @@ void process_add_environment(struct draft *d)
             add_secret(d, variable->at,
                        secrets_add(d, variable->at, name, name, (struct project_credential){.value = value}),
                        name);
-        } else {
+            env_files_add(d, variable, VARIABLES_OUTLINE, secrets_outline(p, value));
+            continue;
+        }
+        if (!variable->is_private)
             draft_add_input(d, project_text(p, "environment/%s", name), value);
+        if (!env_files_add(d, variable, VARIABLES_VALUE, value))
             draft_add(d, variable->at, IN_OWN, "Environment",
                       draft_quote(d, project_text(p, "%s=%s", name, value)));
-        }
     }
+    env_files_write(d);
 }
 
 /* ---- commands ---- */

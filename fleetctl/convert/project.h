@@ -98,6 +98,10 @@ struct project {
     bool renews_all;                 /* --regenerate */
     const char *preview;             /* The name of --as, or NULL. */
     const struct unit_file *(*find_stored)(struct project *p, const char *unit); /* NULL: there is none. */
+    /* Appends a small file of a stored unit, if it has one. -EACCES: the user may not read it. */
+    int (*read_stored_file)(struct project *p, const struct unit_file *unit, const char *path,
+                            struct strbuf *ret);
+    char salt[33]; /* Random hex digits, for a new private file. */
     bool (*has_credential)(struct project *p, const char *name);
     bool (*knows_all_ports)(struct project *p); /* Whether the cluster has AllPorts=. May be NULL: it has. */
     /* Appends the paths of the image's VOLUME instructions. With IMAGE_UNKNOWN, *ret_why is a remedy. */
@@ -128,7 +132,8 @@ struct project {
     bool needs_service_network, needs_proxies;
     bool has_fleet_keys, ignores_fleet_keys; /* x-fleet */
 
-    bool has_all_ports; /* The result of knows_all_ports(). */
+    bool has_all_ports;     /* The result of knows_all_ports(). */
+    bool has_private_files; /* The values of an env_file stay out of the units. */
     const char *file_name;
     const char *docker_name; /* The project's name in Compose, which allows underscores. */
     json_t *containers; /* All of this computer, from "docker inspect"; NULL: Docker has not responded. */

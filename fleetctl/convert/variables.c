@@ -20,7 +20,7 @@ struct expansion {
 
 void variable_set(struct name_map *variables, const char *name, const char *value, struct position at)
 {
-    *NAME_MAP_ENSURE(variables, name, struct variable) = (struct variable){value, at};
+    *NAME_MAP_ENSURE(variables, name, struct variable) = (struct variable){.value = value, .at = at};
 }
 
 const char *variable_get(struct project *p, const char *name)

@@ -7,6 +7,7 @@
 struct variable {
     const char *value;
     struct position at;
+    bool is_private; /* A service has it from an env_file. */
 };
 
 void variable_set(struct name_map *variables, const char *name, const char *value, struct position at);

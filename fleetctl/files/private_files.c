@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/files/overlay.h"
+#include "units/files/private_paths.h"
 #include "units/notation.h"
 
 #define NAMED_MAX 20u /* Files that others cannot read. A strict umask makes all files such. */
@@ -21,13 +22,17 @@ static void warn(struct local_file *unit, char *what, const char *suggestion)
     unit_warnings_add(&unit->notes, 0, what, notation_text(unit->file->notation, suggestion));
 }
 
+bool private_files_has_key(const char *text)
+{
+    return strstr(text, "-----BEGIN ") != NULL &&
+           (strstr(text, " PRIVATE KEY-----\n") != NULL || strstr(text, " PRIVATE KEY-----\r") != NULL);
+}
+
 static bool has_private_key(const struct local_tree *tree, const struct manifest_entry *entry)
 {
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
-    return local_tree_load_small(tree, entry, &text) && strstr(text.text, "-----BEGIN ") != NULL &&
-           (strstr(text.text, " PRIVATE KEY-----\n") != NULL ||
-            strstr(text.text, " PRIVATE KEY-----\r") != NULL);
+    return local_tree_load_small(tree, entry, &text) && private_files_has_key(text.text);
 }
 
 bool private_files_is_dotenv(const char *name)
@@ -75,7 +80,8 @@ void private_files_check(struct local_file *unit)
         const size_t git_size = git_directory_size(entry->path);
         _cleanup_(freep) char *name = notation_file(unit->file->notation, entry->path);
 
-        if (entry->kind == MANIFEST_DIRECTORY || (git != NULL && str_has_prefix(entry->path, git)))
+        if (entry->kind == MANIFEST_DIRECTORY || private_directory_size(entry->path) > 0 ||
+            (git != NULL && str_has_prefix(entry->path, git)))
             continue;
         if (git_size > 0) {
             free(git);

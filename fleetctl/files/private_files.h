@@ -8,5 +8,8 @@
 /* Adds warnings to the unit's notes. After local_tree_read(). */
 void private_files_check(struct local_file *unit);
 
+/* Whether the text has a private key in the format PEM. */
+bool private_files_has_key(const char *text);
+
 /* .env and .env.production, but not their samples. */
 bool private_files_is_dotenv(const char *name);

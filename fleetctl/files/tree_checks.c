@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/files/private_files.h"
+#include "units/files/private_paths.h"
 #include "units/requirements.h"
 #include "units/slips.h"
 
@@ -60,7 +61,7 @@ static void check_environment_file(struct local_file *unit, const struct manifes
 {
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
-    if (!local_tree_load_small(&unit->tree, entry, &text))
+    if (private_path_has_variables(entry->path) || !local_tree_load_small(&unit->tree, entry, &text))
         return;
     slips_find_in_environment(entry->path, text.text, is_for_podman, &unit->notes);
     /* An add-on's settings have been checked where they were written. */

@@ -16,6 +16,7 @@
 #include "base/utf8.h"
 #include "fleetctl/files/stored.h"
 #include "fleetctl/output/output.h"
+#include "units/files/private_paths.h"
 #include "units/quadlet/values.h"
 
 /* A file in memory that diff(1) can read by its path. */
@@ -92,15 +93,47 @@ static int version_read(struct ctl *ctl, struct version *version, struct err *er
     return is_local(version) ? 0 : stored_manifest_read(ctl, version->side->text, &version->stored, err);
 }
 
+static bool has_variable(const struct unit_file *file, const char *assignment, size_t size)
+{
+    UNIT_OPTION_FOREACH (option, file, "Container", "Environment")
+        if (strncmp(option->value + (option->value[0] == '"'), assignment, size + 1) == 0)
+            return true;
+    return false;
+}
+
+/* A diff often goes to a log. So it does not show the values that the other side has made private. */
+static void mask_private(struct unit_file *file, const char *other_text)
+{
+    _cleanup_(unit_file_freep) struct unit_file *other = NULL;
+
+    if (private_variables_path(file) != NULL ||
+        unit_file_parse(other_text, strlen(other_text), &other, NULL) < 0 ||
+        private_variables_path(other) == NULL)
+        return;
+    for (struct unit_option *option = file->options; option < file->options + file->count; option++) {
+        const char *assignment = option->value + (option->value[0] == '"');
+        const size_t size = strcspn(assignment, "=");
+        _cleanup_(freep) char *old = NULL;
+
+        if (!streq(option->section, "Container") || !streq(option->name, "Environment") ||
+            has_variable(other, assignment, size))
+            continue;
+        old = option->value;
+        option->value = xasprintf("%.*s=***", (int)size, assignment);
+    }
+}
+
 /* The hash of the manifest would only repeat that files differ. The caller owns the text. */
-static char *without_manifest(const char *text)
+static char *text_to_show(const char *text, const char *other_text)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     char hash[FILE_HASH_SIZE];
 
-    if (!manifest_of_text(text, strlen(text), hash) || unit_file_parse(text, strlen(text), &file, NULL) < 0)
+    if ((!manifest_of_text(text, strlen(text), hash) && strstr(other_text, VARIABLES_DIRECTORY) == NULL) ||
+        unit_file_parse(text, strlen(text), &file, NULL) < 0)
         return xstrdup(text);
     manifest_set_in_unit(file, NULL);
+    mask_private(file, other_text);
     return unit_file_serialize(file, NULL);
 }
 
@@ -160,6 +193,10 @@ static int compare_file(struct ctl *ctl, const struct version versions[static 2]
 
     if (both && old->kind == new->kind &&streq(old->hash, new->hash))
         return 0;
+    if (private_path_has_variables(path)) {
+        print_line("The private variables of %s differ", versions[1].side->label);
+        return 0;
+    }
     if (shows_lines)
         r = load(ctl, &versions[0], old, &before, err);
     if (shows_lines && r >= 0)
@@ -200,8 +237,8 @@ static int compare_files(struct ctl *ctl, const struct version versions[static 2
 
 int unit_diff_print(struct ctl *ctl, const struct diff_side *before, const struct diff_side *after)
 {
-    _cleanup_(freep) char *old_text = without_manifest(before->text),
-                          *new_text = without_manifest(after->text);
+    _cleanup_(freep) char *old_text = text_to_show(before->text, after->text),
+                          *new_text = text_to_show(after->text, before->text);
     struct version versions[] = {{.side = before}, {.side = after}};
     struct err err = {0};
     int r;

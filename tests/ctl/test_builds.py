@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 from collections.abc import Mapping, Sequence
 
@@ -91,6 +92,19 @@ def test_a_dotenv_in_the_context_is_named(b: Bench) -> None:
         given(b, {"web.container": CONTAINER, "web.build": BUILD, "src/.env": "A=1", "src/.env.example": "",
                   "src/.dockerignore": ignored})
         assert refused(b, "<build>").count("to .dockerignore") == warns, ignored
+
+
+def test_keys_and_git_in_the_context_are_named(b: Bench) -> None:
+    key = "-----BEGIN EC PRIVATE KEY-----\nAAAA\n-----END EC PRIVATE KEY-----\n"
+    files = {"ci.pem": "-----BEGIN CERTIFICATE-----\n" + key, "deploy/a/id": key.replace("\n", "\r\n"), ".git/config": "",
+             "node_modules/tls/test.key": key, "site.crt": "-----BEGIN CERTIFICATE-----\n", "sub/.git": "gitdir: ../.git"}
+    for ignored, named in {"": ".git ci.pem deploy/a/id", ".git\n*.pem\ndeploy": "", "*\n!deploy/a": "deploy/a/id",
+                           "**/id\n.git/": "ci.pem", "*": ""}.items():
+        given(b, {"web.container": CONTAINER, "web.build": BUILD, "src/.dockerignore": ignored,
+                  **{f"src/{path}": text for path, text in files.items()}})
+        said = refused(b, "<build>")
+        assert re.findall(r"add (\S+) to .dockerignore", said) == named.split(), (ignored, said)
+        assert said.count("has a private key") == len(named.replace(".git", "").split()), said
 
 
 def test_a_released_container_is_not_built(b: Bench) -> None:

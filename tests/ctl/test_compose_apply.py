@@ -75,7 +75,7 @@ def test_compose_checksum_sees_edits_outside_of_the_service(b: Bench) -> None:
 configs: {page: {content: one}}
 """
     edits = (("", ""), ("192.0.2.1", "192.0.2.2"), ("tmpfs", "volume"), ("one", "two"), ("web.env", "other.env"))
-    files = {"web.env": "A=1", "other.env": "A=2"}
+    files = {"web.env": "A=1", "other.env": "B=1"}
     assert len({re.findall("X-ComposeChecksum=.*", run(b, "diff", text.replace(*edit), files)[1])[0] for edit in edits}) == 5
 
 

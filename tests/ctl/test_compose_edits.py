@@ -136,7 +136,8 @@ def test_compose_application_of_3_2_is_unchanged(b: Bench) -> None:
         b.fake.rules.insert(0, b.fake.rules.pop())
         code, _, err = b.run("apply", "--no-block", "--no-build", "shop/compose.yaml")
         notice = r"Only the announced ports of db, \w+ can be reached, until fleetctl apply --regenerate \S+\n"
-        assert code == 0 and re.fullmatch(notice if level == 15 and old != new else "", err), (level, err)
+        err, count = re.subn(r"(?m)^.*(env_file values of web|web has values of its env_file).*\n", "", err)
+        assert count == 1 and code == 0 and re.fullmatch(notice if level == 15 and old != new else "", err), (level, err)
         [request] = changes(b)
         assert len(request["units"]) == 3, request
         return {unit["name"] for unit in request["units"]

@@ -7,8 +7,10 @@
 #include <assert.h>
 
 #include "fleetctl/convert/compose.h"
+#include "protocol/variables_file.h"
 #include "tests/fuzz/fuzz.h"
 #include "units/files/manifest.h"
+#include "units/files/private_paths.h"
 
 static const char *input, *separator, *input_end;
 
@@ -39,6 +41,13 @@ static void check_file(const char *path, const struct strbuf *text, bool has_war
     assert(manifest_check_path(path, NULL) == 0);
     if (matches_any(path, "files configs"))
         return;
+    if (private_path_has_variables(path)) {
+        _cleanup_(variables_file_done) struct variables_file variables = {0};
+        const bool is_valid = variables_file_parse(text->text, &variables);
+
+        assert(is_valid);
+        return;
+    }
     r = unit_file_parse(text->text, text->size, &file, NULL);
     assert(r == 0 || r == -E2BIG);
     if (r < 0)
@@ -71,6 +80,11 @@ static int count_untracked(const char *path)
     return strstr(path, "git") != NULL ? 0 : -EIO;
 }
 
+static bool has_nothing(struct project *p, const char *name)
+{
+    return false;
+}
+
 static void convert(const uint8_t *data, size_t size, bool is_direct)
 {
     char *environment[] = {(char *)"HOME=/root", NULL};
@@ -83,7 +97,8 @@ static void convert(const uint8_t *data, size_t size, bool is_direct)
                                                 .name = "app",
                                                 .is_direct = is_direct,
                                                 .find_stored = find_nothing,
-                                                .ask_image = ask_image};
+                                                .ask_image = ask_image,
+                                                .has_credential = has_nothing};
 
     input = project_keep(&p, xmemdup(data, size));
     input_end = input + size;

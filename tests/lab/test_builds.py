@@ -107,7 +107,7 @@ def check_releases(site: Site) -> None:
     has(site.ctl("apply", "--no-build", code=1), "no image to keep")
     has(site.ctl("apply", "--dry-run"), "would send up to")
     said = site.ctl("apply")
-    has(said, "COPY library", "can read its built image")
+    has(said, "COPY library")
     assert sent_bytes(said) >= 6 * MIB and site.page() == "one"
 
     pid = site.pid()

@@ -179,7 +179,7 @@ def test_defaults_and_new_names_change_nothing_in_silence(cluster: Cluster) -> N
     project.apply(starts="web db", before="MODE=live URL=postgres://shop:s3cret-url@database:8080")
     project.apply("--update-credentials", before="MODE=live")
     project.run(APPLY, 1, "it was applied with MODE")
-    project.run(f"rm web.env; MODE=live {APPLY}", 1, "it was applied with web.env")
+    assert "keeps the cluster's values of web.env" in project.apply(before="rm web.env; MODE=live")
     project.write("web.env", "COLOR=red\n")
     project.run(f"COMPOSE_PROJECT_NAME=loud {APPLY} --force", 1, "quiet-db.service", "no option overrules")
 

@@ -18,6 +18,7 @@
 #include "base/hex.h"
 #include "base/size.h"
 #include "base/str.h"
+#include "units/files/private_paths.h"
 
 static const char *const kind_words[] = {
     [MANIFEST_FILE] = "file", [MANIFEST_PROGRAM] = "program", [MANIFEST_DIRECTORY] = "directory"};
@@ -243,10 +244,13 @@ static int compare_paths(const void *a, const void *b)
     return strcmp(x->path, y->path);
 }
 
+/* The private variables come first, because no request reads a large file. */
 static int compare_sizes(const void *a, const void *b)
 {
     const struct manifest_entry *x = a, *y = b;
 
+    if (private_path_has_variables(x->path) != private_path_has_variables(y->path))
+        return private_path_has_variables(x->path) ? -1 : 1;
     return x->size != y->size ? (x->size > y->size) - (x->size < y->size) : compare_paths(a, b);
 }
 

@@ -13,6 +13,7 @@
 #define RECORD_IMPLIED   "X-ComposeImplied"  /* The target of a volume that the file does not name. */
 #define RECORD_MERGED    "X-ComposeMerged"   /* A further file of the command. */
 #define RECORD_NOTES     "X-ComposeNotes"  /* The notes that the user has seen (fleetctl/compose/notes.h). */
+#define RECORD_PATH      "X-ComposePath"   /* A path of data that a private variable names. */
 #define RECORD_SECRET    "X-ComposeSecret" /* The hash of a credential's name and outline. */
 
 static inline bool unit_file_is_from_compose(const struct unit_file *file)

@@ -4,6 +4,7 @@
 #include "units/quadlet/data_change.h"
 
 #include "base/alloc.h"
+#include "base/utf8.h"
 #include "units/local_state/rules.h"
 #include "units/quadlet/compose_lines.h"
 #include "units/quadlet/databases.h"
@@ -116,6 +117,54 @@ static void add_image_variables(const struct container_file *unit, bool are_buil
     }
 }
 
+/* Takes a setting apart in place, and returns its next absolute path; NULL: there is none. *name becomes the
+ * word before the path if that names a data directory, and otherwise NULL. */
+static const char *next_path(char **rest, const char **name)
+{
+    const char *previous = NULL;
+
+    for (const char *word; (word = strsep(rest, " =,\\\"'")) != NULL;) {
+        if (str_has_prefix(word, "sqlite:///") || str_has_prefix(word, "file:/"))
+            word = strchr(word, '/') + strspn(strchr(word, '/'), "/") - 1;
+        if (word[0] == '/') {
+            *name = previous != NULL && quadlet_names_data(previous) ? previous : NULL;
+            return word;
+        }
+        previous = word[0] != '\0' ? word : previous;
+    }
+    return NULL;
+}
+
+static bool is_in_data(const struct quadlet *quadlet, const char *path)
+{
+    for (size_t i = 0; i < quadlet->mount_count; i++) {
+        _cleanup_(freep) char *target = quadlet_plain_path(quadlet->mounts[i].target);
+
+        if (quadlet_mount_has_state(&quadlet->mounts[i]) && target[0] != '\0' && is_within(path, target))
+            return true;
+    }
+    return false;
+}
+
+/* A secret in base64 may begin with a slash, too, but it has capital letters. */
+void data_change_list_paths(const struct quadlet *quadlet, const char *name, const char *value,
+                            struct strlist *ret)
+{
+    _cleanup_(freep) char *text = xasprintf("%s=%s", name, value);
+    char *rest = text;
+
+    for (const char *word; (word = next_path(&rest, &name)) != NULL;) {
+        _cleanup_(freep) char *path = quadlet_plain_path(word),
+                              *line = name != NULL ? xasprintf("%s=%s", name, path) : xstrdup(path),
+                              *plain = utf8_plain(line, SIZE_MAX);
+        const bool is_directory = name != NULL && path[0] != '\0' &&
+                                  path[strspn(path, "abcdefghijklmnopqrstuvwxyz0123456789/._-")] == '\0';
+
+        if ((is_directory || is_in_data(quadlet, path)) && streq(plain, line))
+            strlist_take(ret, TAKE_PTR(line));
+    }
+}
+
 /* Sets 'named' and 'data' for 'unit', which is 'before' or 'after'. */
 static void list_paths(const struct container_file *before, const struct container_file *after,
                        const struct container_file *unit, struct paths *ret)
@@ -123,20 +172,21 @@ static void list_paths(const struct container_file *before, const struct contain
     _cleanup_(strlist_done) struct strlist texts = {0};
 
     quadlet_list(unit->file, "Container", "Environment", &texts);
+    UNIT_OPTION_FOREACH (option, unit->file, XFLEET_SECTION, RECORD_PATH)
+        strlist_add(&texts, option->value);
     if (unit_file_is_from_compose(before->file))
         add_image_variables(unit, !quadlet_pulls(before->quadlet) && !quadlet_pulls(after->quadlet), &texts);
     quadlet_list(unit->file, "Container", "Entrypoint", &texts);
     quadlet_list(unit->file, "Container", "Exec", &texts);
-    for (size_t i = 0; i < texts.count; i++)
-        for (char *rest = texts.items[i], *word, *name = NULL; (word = strsep(&rest, " =,\\\"'")) != NULL;) {
-            if (str_has_prefix(word, "sqlite:///") || str_has_prefix(word, "file:/"))
-                word = strchr(word, '/') + strspn(strchr(word, '/'), "/") - 1;
-            if (word[0] == '/')
-                strlist_take(&ret->named, quadlet_plain_path(word));
-            if (word[0] == '/' && name != NULL && quadlet_names_data(name))
-                strlist_take(&ret->data, quadlet_plain_path(word));
-            name = word[0] != '\0' ? word : name;
+    for (size_t i = 0; i < texts.count; i++) {
+        char *rest = texts.items[i];
+
+        for (const char *path, *name; (path = next_path(&rest, &name)) != NULL;) {
+            strlist_take(&ret->named, quadlet_plain_path(path));
+            if (name != NULL)
+                strlist_take(&ret->data, quadlet_plain_path(path));
         }
+    }
 }
 
 /* The first of 'paths' that 'others' lacks, and that is within 'directory'; NULL: there is none. */

@@ -16,6 +16,11 @@ char *quadlet_plain_path(const char *path);
 /* The data behind a mount, for people and for comparisons: a path, or "the volume NAME" and a path in it. */
 char *quadlet_mount_place(const struct quadlet_mount *mount);
 
+/* Appends the values of RECORD_PATH for a variable that the unit file does not show: its paths within the
+ * container's data, and its data directories. */
+void data_change_list_paths(const struct quadlet *quadlet, const char *name, const char *value,
+                            struct strlist *ret);
+
 /* The following functions return what would happen, or NULL if nothing would. 'mount' is one of 'before'
  * that has data. */
 

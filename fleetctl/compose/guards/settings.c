@@ -4,6 +4,7 @@
 
 #include "fleetctl/compose/guards/guard.h"
 #include "fleetctl/quadlet/compose_record.h"
+#include "units/files/private_paths.h"
 #include "units/quadlet/rules.h"
 
 /* ---- inputs ---- */
@@ -56,6 +57,8 @@ static bool loses_line(const struct compose_unit *new, const struct unit_option 
     const bool is_generated =
         matches_any(option->section, "X-Fleet-*") || matches_any(option->name, "X-* OptionalPorts");
 
+    if (streq(option->name, "Environment") && private_variables_path(new->file) != NULL)
+        return false;
     return !is_generated && unit_file_get(new->file, option->section, option->name) == NULL;
 }
 

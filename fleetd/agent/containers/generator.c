@@ -95,6 +95,7 @@ static int make_input(const struct preparation *p, const struct container_state 
         .variables = p->assignment->environment,
         .hosts = &hosts,
         .secrets = &state->secrets,
+        .long_values = &state->long_values,
         .port_keys = keys,
         .port_key_count = p->requirements->service.all_ports ? container_list_port_keys(&p->tokens, keys) : 0,
         .translation = translation,

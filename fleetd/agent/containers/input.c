@@ -370,12 +370,27 @@ static void avoid_crun(struct unit_file *file)
     add(file, "Container", "PodmanArgs", PODMAN_RUNC_FLAG);
 }
 
+/* A secret would override the unit's own Environment=, which the other private variables do not. */
+static void add_long_values(struct unit_file *file, const struct strlist *secrets)
+{
+    _cleanup_(strlist_done) struct strlist own = {0};
+
+    quadlet_list(file, "Container", "Environment", &own);
+    for (size_t i = 0; i < own.count; i++)
+        *strchrnul(own.items[i], '=') = '\0';
+    for (size_t i = 0; i < secrets->count; i++)
+        if (!strlist_has(&own, strrchr(secrets->items[i], '=') + 1))
+            add(file, "Container", "Secret", "\"%s\"", secrets->items[i]);
+}
+
 static void complete_container(struct unit_file *file, const struct input_request *request)
 {
     const struct requirements *r = request->requirements;
 
     if (request->prefers_runc && request->translation >= TRANSLATION_STARTS)
         avoid_crun(file);
+    if (request->long_values != NULL)
+        add_long_values(file, request->long_values);
     if (request->image != NULL)
         add(file, "Container", "Image", "%s", request->image);
     /* A timer starts its service without a preparation, perhaps after "podman image prune". */

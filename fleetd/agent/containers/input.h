@@ -24,7 +24,10 @@ struct input_request {
     const char *variables;         /* Of Needs=, a line for each; may be NULL. */
     const struct strlist *hosts;   /* Values for AddHost=. */
     const struct strlist *secrets; /* "NAME=PODMAN-NAME" for each Secret= that is a credential. */
-    const unsigned *port_keys;     /* Of the ports that AllPorts=yes needs on the host (units/service.h). */
+    /* Further values of Secret=, for the private variables that Podman cannot read from a file. May be NULL.
+     */
+    const struct strlist *long_values;
+    const unsigned *port_keys; /* Of the ports that AllPorts=yes needs on the host (units/service.h). */
     size_t port_key_count;
     enum translation translation;
     bool prefers_runc; /* The result of podman_prefers_runc(). */

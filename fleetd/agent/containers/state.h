@@ -20,7 +20,8 @@ struct container_state {
     struct image image; /* Its id is "" until the host has it. */
     char *image_name;   /* For Image=; NULL: the unit's own. */
 
-    struct strlist secrets; /* As in struct input_request. */
+    struct strlist secrets, long_values; /* As in struct input_request. */
+    struct strlist long_lookups;         /* The commands that print those values. */
     struct generator_input input;
     enum translation translation; /* Of 'input' and 'service'. */
     bool lacks_repair;            /* A newer translation would protect the unit's data or files. */
@@ -63,7 +64,7 @@ void container_add_network_command(struct unit_file *service, const char *option
 
 enum prepare_result container_get_image(struct preparation *p, struct container_state *state);
 
-/* Sets the state's 'secrets' from the result of the step "credentials". */
+/* Sets the state's 'secrets' from the result of the step "credentials", and its 'long_values'. */
 enum prepare_result container_name_secrets(struct preparation *p, struct container_state *state);
 
 /* Makes the state's 'secrets', and checks that Podman has the unit's other secrets. */

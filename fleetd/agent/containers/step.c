@@ -68,6 +68,8 @@ static void release(struct preparation *p, void *data)
     image_done(&state->image);
     generator_input_done(&state->input);
     strlist_done(&state->secrets);
+    strlist_done(&state->long_values);
+    strlist_done(&state->long_lookups);
     strlist_done(&state->differing);
     strlist_done(&state->bridges);
     free(state->output);

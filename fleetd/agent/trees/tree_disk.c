@@ -20,6 +20,8 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "units/files/images.h"
+#include "units/files/private_paths.h"
 
 #define NEW_NAME    ".new"
 #define OLD_PREFIX  ".old-"
@@ -72,6 +74,16 @@ static int create(const char *path, mode_t mode)
     _cleanup_(closep) int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
 
     return fd < 0 || fchmod(fd, mode) < 0 ? -errno : TAKE_FD(fd);
+}
+
+/* Keeps other users out of a directory, if it exists. */
+static int close_directory(const char *path)
+{
+    struct stat st;
+
+    if (lstat(path, &st) < 0 || !S_ISDIR(st.st_mode) || (st.st_mode & (S_IRWXG | S_IRWXO)) == 0)
+        return 0;
+    return chmod(path, 0700) < 0 ? -errno : 0;
 }
 
 /* Whether only this process' user can change the file. */
@@ -164,8 +176,12 @@ static bool is_same_file(const char *one, const char *other)
 static int write_entry(const char *directory, const char *top, const struct manifest_entry *entry,
                        const ProtobufCBinaryData *bytes)
 {
+    const int private_size = (int)private_directory_size(entry->path);
     _cleanup_(freep) char *path = xasprintf("%s/%s/%s", directory, top, entry->path),
-                          *part = xasprintf("%s/" PART_SUFFIX, directory),
+                          *private = private_size > 0
+                                         ? xasprintf("%s/%s/%.*s", directory, top, private_size, entry->path)
+                                         : NULL,
+                          *part = xasprintf("%s/" PART_SUFFIX, private ?: directory),
                           *large = xasprintf("%s/" LARGE_NAME "/%s%s", directory, entry->hash,
                                              entry->kind == MANIFEST_PROGRAM ? ".x" : "");
     int r;
@@ -174,6 +190,8 @@ static int write_entry(const char *directory, const char *top, const struct mani
                                           : is_same_file(path, large) || is_intact(path, entry))
         return 0;
     r = make_parents(path, strlen(directory));
+    if (r == 0 && private != NULL)
+        r = close_directory(private);
     if (r < 0 || entry->kind == MANIFEST_DIRECTORY)
         return r < 0 ? r : file_make_directory(path);
     if (!streq(top, NEW_NAME))
@@ -271,8 +289,9 @@ bool tree_disk_verify_large(const char *directory, const char *name, const struc
 
 int tree_disk_begin_large(const char *directory, const char *name, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/" LARGE_NAME "/%s" PART_SUFFIX, directory, name);
-    int r = make_parents(path, strlen(directory));
+    _cleanup_(freep) char *large = xasprintf("%s/" LARGE_NAME, directory),
+                          *path = xasprintf("%s/%s" PART_SUFFIX, large, name);
+    int r = make_parents(path, strlen(directory)) ?: close_directory(large);
 
     unlink(path);
     if (r == 0)
@@ -291,6 +310,41 @@ int tree_disk_end_large(const char *directory, const char *name, int fd, bool is
     else if (rename(from, to) < 0)
         return err_set(err, -errno, "cannot write %s: %s", to, strerror(errno));
     return 0;
+}
+
+/* ---- trees of versions before 3.3 ---- */
+
+static void close_or_warn(const char *path)
+{
+    const int r = close_directory(path);
+
+    if (r < 0)
+        log_warn("Cannot keep other users out of %s: %s", path, strerror(-r));
+}
+
+static void close_images(const char *directory, const char *hash)
+{
+    _cleanup_(freep) char *images = xasprintf("%s/%s/" IMAGES_DIRECTORY, directory, hash);
+    _cleanup_(closedirp) DIR *dir = opendir(images);
+
+    DIRECTORY_FOREACH (entry, dir) {
+        _cleanup_(freep) char *inner = xasprintf(IMAGES_DIRECTORY "%s/", entry->d_name),
+                              *path = xasprintf("%s%s", images, entry->d_name);
+
+        if (private_directory_size(inner) > 0)
+            close_or_warn(path);
+    }
+}
+
+void tree_disk_close_private(const char *directory)
+{
+    _cleanup_(freep) char *large = xasprintf("%s/" LARGE_NAME, directory);
+    _cleanup_(strlist_done) struct strlist hashes = {0};
+
+    close_or_warn(large);
+    tree_disk_list(directory, &hashes);
+    for (size_t i = 0; i < hashes.count; i++)
+        close_images(directory, hashes.items[i]);
 }
 
 /* ---- deleting ---- */

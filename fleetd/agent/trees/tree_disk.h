@@ -7,7 +7,8 @@
  *     .old-*            trees that are being deleted
  *     .large/NAME       each large file once; the trees have hard links to it
  *
- * Only root can write anywhere in it. Functions marked "slow" must not run on the loop. */
+ * Only root can write anywhere in it, and enter .large/ and the private directories of a tree
+ * (units/files/private_paths.h). Functions marked "slow" must not run on the loop. */
 #pragma once
 
 #include <stdbool.h>
@@ -32,6 +33,9 @@ int tree_disk_build(const char *directory, const char *hash, const struct manife
 
 /* Appends the hashes of all trees. */
 void tree_disk_list(const char *directory, struct strlist *ret);
+
+/* Slow. Closes .large/ and the built images, which versions before 3.3 have left open. */
+void tree_disk_close_private(const char *directory);
 
 /* Takes the tree's name away. tree_disk_sweep() deletes it. */
 void tree_disk_discard(const char *directory, const char *hash);

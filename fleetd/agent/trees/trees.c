@@ -90,6 +90,7 @@ struct trees {
     struct strlist kept;        /* The trees that trees_collect() has left on the disk; sorted. */
     uint64_t check_ms;          /* When they are checked next. */
     bool is_working, must_sweep, has_swept;
+    bool has_closed_private; /* Only the thread uses it. */
     struct job job;
     void (*closed)(void *data); /* NULL until trees_close(). */
     void *closed_data;
@@ -373,6 +374,9 @@ static void on_work(uv_work_t *work)
     struct trees *trees = work->data;
     struct job *job = &trees->job;
 
+    if (!trees->has_closed_private)
+        tree_disk_close_private(trees->directory);
+    trees->has_closed_private = true;
     if (job->tree != NULL)
         job->result = build(trees->directory, job);
     else if (job->checked.count == 0)

@@ -6,10 +6,12 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/authorize.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/base64.h"
 #include "protocol/file_limits.h"
+#include "protocol/variables_file.h"
 #include "raftstore/registry/files.h"
 
 /* Reads a body whose member 'key' is an array of strings. */
@@ -41,6 +43,9 @@ int api_file_get(struct api_request *request, struct err *err)
 
     if (file == NULL)
         return err_set(err, -ENOENT, "the cluster has no small file with this hash");
+    /* The bytes decide, so this also holds for an upload that no manifest names yet. */
+    if (variables_file_is(file->bytes, file->size) && api_admit(request, PKI_ROLE_OPERATOR, err) < 0)
+        return err_prefix(err, -EACCES, "the file has the values of an env_file");
     data = base64_from_bytes(file->bytes, file->size);
     return api_answer_json(request, json_pack("{s:s}", "data", data));
 }

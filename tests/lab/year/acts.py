@@ -330,6 +330,42 @@ def rename_in_compose(judge: Judge, name: str) -> None:
 
 # Passwords, certificates and alerts.
 
+def require_notes_variables(judge: Judge, text: str, occasion: str) -> None:
+    seen = judge.site.shell("fleetctl exec notes-web env").splitlines()
+    lacking = [line for line in text.splitlines() if not line.startswith("#") and line not in seen]
+    judge.require(2, not lacking, f"notes lacks {lacking} after {occasion}")
+
+
+@act(["missing", "empty"], seeds="13")
+def release_without_secrets(judge: Judge, how: str) -> None:
+    """As a colleague or a CI job does."""
+    path = judge.site.files / "notes/web.env"
+    text = path.read_text()
+    if how == "missing":
+        path.unlink()
+    else:
+        judge.site.write("notes/web.env", re.sub("=.*", "=", text))
+    version = judge.site.build("notes")
+    command = judge.run(judge.site.prepare_release("notes", version))
+    judge.site.good_version["notes"] = version
+    judge.site.write("notes/web.env", text)
+    judge.require(2, "web keeps the cluster's value" in command.output, "apply does not say that the values stay")
+    require_version(judge, "notes")
+    require_notes_variables(judge, text, "a release without secrets")
+
+
+@act(seeds="2")
+def change_env_file(judge: Judge) -> None:
+    text = (judge.site.files / "notes/web.env").read_text()
+    changed = text.replace("hooks.test/first", "hooks.test/second")
+    judge.site.write("notes/web.env", changed)
+    revert(judge, "notes")
+    require_notes_variables(judge, changed, "a change of its env_file")
+    judge.run("fleetctl rollback notes/")
+    judge.site.write("notes/web.env", text)
+    require_notes_variables(judge, text, "a rollback")
+
+
 @act(POSTGRES_SITES, seeds="12")
 def change_database_password(judge: Judge, site: str) -> None:
     judge.run(f"printf %s $(openssl rand -hex 16) | fleetctl set-credential --no-restart postgres.password.{site}")

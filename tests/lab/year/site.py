@@ -105,6 +105,7 @@ class Site:
             return f"fleetctl release shop/ --tag={version}"
         if site == "notes":
             self.write("notes/Dockerfile", f"FROM {self.registry.address}/shop:1\nENV VERSION={version} FLAW={flaw}\n")
+            self.write("notes/.dockerignore", "web.env\n")
             return "FLEETCTL_BUILDER=podman fleetctl apply notes/compose.yaml"
         self.write("blog/blog-web@.service.d/release.conf", f"[Service]\nEnvironment=VERSION={version} FLAW={flaw}\n")
         return "fleetctl apply blog/"

@@ -197,6 +197,33 @@ static void test_modes_and_bytes(void **state)
     tree_request_release(one);
 }
 
+static void test_only_the_owner_enters_private_directories(void **state)
+{
+    static const struct {
+        const char *directory;
+        mode_t mode;
+    } rows[] = {{".fleet-private", 0700},
+                {".images/0123456789ab-0123456789abcdef0123", 0700},
+                {".images/holiday", 0755},
+                {"bin/.fleet-private", 0755}};
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/file", rows[i].directory);
+        struct tree_request *one;
+
+        make_sample(&world->samples[0], path, "one");
+        one = request(world, &world->samples[0]);
+        if (i == 0)
+            deliver_program(world);
+        assert_status(one, TREE_READY, NULL);
+        assert_int_equal(stat_of(world, world->samples[0].hash, rows[i].directory).st_mode,
+                         S_IFDIR | rows[i].mode);
+        tree_request_release(one);
+    }
+    assert_int_equal(stat_of(world, ".large", "").st_mode, S_IFDIR | 0700);
+}
+
 static void test_a_program_is_fetched_once_and_goes_with_its_last_tree(void **state)
 {
     struct world *world = *state;
@@ -416,6 +443,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_modes_and_bytes),
+        TEST(test_only_the_owner_enters_private_directories),
         TEST(test_a_program_is_fetched_once_and_goes_with_its_last_tree),
         TEST(test_another_tree_continues_a_cancelled_download),
         TEST(test_a_changed_program_is_not_passed_on_to_the_next_tree),

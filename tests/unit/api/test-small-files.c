@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "protocol/base64.h"
+#include "protocol/variables_file.h"
 #include "raftstore/registry/files.h"
 #include "tests/unit/support/api-world.h"
 
@@ -90,6 +91,24 @@ static void test_files_live_as_long_as_a_revision_names_them(void **state)
     assert_false(has(world->registry, &one) || has(world->registry, &empty));
     ask(world, "GET", path, NULL);
     assert_int_equal(world->status, 404);
+}
+
+static void test_only_operators_read_private_variables(void **state)
+{
+    static const enum pki_role roles[] = {PKI_ROLE_VIEWER, PKI_ROLE_OPERATOR};
+    struct world *world = *state;
+    _cleanup_(freep) char *private = variables_file_encode(&(struct variables_file){0});
+    const char *const texts[] = {"A=b\n", private};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        for (size_t j = 0; j < ARRAY_SIZE(roles); j++) {
+            const struct access_caller caller = {.kind = ACCESS_LOCAL, .uid = 1000, .role = roles[j]};
+            const struct sample sample = upload_conf(world, texts[i]);
+            _cleanup_(freep) char *path = xasprintf(V1 "/files/%s", sample.file);
+
+            ask_raw(world, &(struct ask){.method = "GET", .path = path, .caller = &caller});
+            assert_int_equal(world->status, texts[i] == private && roles[j] == PKI_ROLE_VIEWER ? 403 : 200);
+        }
 }
 
 static void test_a_renamed_unit_keeps_its_files(void **state)
@@ -271,6 +290,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         NEWEST(test_files_live_as_long_as_a_revision_names_them),
+        NEWEST(test_only_operators_read_private_variables),
         NEWEST(test_a_renamed_unit_keeps_its_files),
         NEWEST(test_unused_uploads_expire),
         NEWEST(test_refusals),

@@ -6,6 +6,7 @@ UNIT_TESTS += \
 	tests/unit/protocol/test-machine-fields \
 	tests/unit/protocol/test-report-pieces \
 	tests/unit/protocol/test-unit-log \
+	tests/unit/protocol/test-variables-file \
 	tests/unit/protocol/test-watch
 
 tests_unit_protocol_test_decode_SOURCES = tests/unit/protocol/test-decode.c $(COUNT_DECODING)

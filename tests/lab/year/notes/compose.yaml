@@ -5,6 +5,7 @@ services:
     command: /usr/bin/python3 /program.py serve uploads
     restart: always
     expose: [8080]
+    env_file: web.env
     volumes: ["pages:/uploads"]
     x-fleet:
       Publish: https://notes.test

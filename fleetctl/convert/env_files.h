@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A service's env_file. A direct conversion keeps its values out of the unit, in a private file
+ * (protocol/variables_file.h). It takes the values that this computer lacks from the stored unit's file. */
+#pragma once
+
+#include "fleetctl/convert/draft.h"
+#include "fleetctl/convert/variables.h"
+
+/* Fills the service's 'environment' from its files. */
+void env_files_read(struct draft *d);
+
+/* Whether an entry of the key "environment" takes its value from a variable of those files. */
+bool env_files_supply(const struct draft *d, const struct node *item, const char *name, const char *text);
+
+/* Gives each private variable that is empty or not set the cluster's value, and says so. */
+void env_files_fill_gaps(struct draft *d);
+
+/* Whether the stored unit has a private value for the variable. */
+bool env_files_have_stored(const struct draft *d, const char *name);
+
+/* Records a variable's value, or the outline of its credential. False: the unit must have the value. */
+bool env_files_add(struct draft *d, const struct variable *variable, enum variables_kind kind,
+                   const char *text);
+
+/* Makes the private file of all that was recorded. */
+void env_files_write(struct draft *d);
+
+/* Appends the names of the service's private variables that are no credentials, are not empty, and have the
+ * same value in 'original', a stored unit. It may make a request. */
+void env_files_list_shared(struct draft *d, const struct unit_file *original, struct strlist *ret);
