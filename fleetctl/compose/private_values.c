@@ -3,6 +3,7 @@
 
 #include "fleetctl/compose/private_values.h"
 
+#include "fleetctl/convert/env_files.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/compose_record.h"
 #include "units/files/private_paths.h"
@@ -94,4 +95,16 @@ void private_values_explain(struct compose *c)
         print_error("The env_file values of %s become private; viewers can still read earlier revisions, so "
                     "replace any secret among them",
                     project_keep(p, strlist_join(&renewed, ", ")));
+}
+
+void private_values_compare_original(struct compose *c, const struct compose_unit *new)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (new->original != NULL)
+        env_files_list_shared(new->draft, new->original->file, &names);
+    if (names.count > 0)
+        print_error("The copy of %s has env_file values of its original (%s); give it other values for any "
+                    "secret among them",
+                    new->service, project_keep(&c->project, strlist_join(&names, ", ")));
 }

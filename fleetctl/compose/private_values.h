@@ -14,3 +14,6 @@ void private_values_record(const struct compose_unit *new);
 /* Names the variables that change, and the services whose values are still public. Comes when 'is_kept' is
  * final. */
 void private_values_explain(struct compose *c);
+
+/* Names the values that a preview's unit shares with its original. It may make a request. */
+void private_values_compare_original(struct compose *c, const struct compose_unit *new);

@@ -7,6 +7,7 @@
 #include "fleetctl/compose/credentials.h"
 #include "fleetctl/compose/image_volumes.h"
 #include "fleetctl/compose/keep.h"
+#include "fleetctl/compose/private_values.h"
 
 /* ---- the data of destroyed units ---- */
 
@@ -99,6 +100,7 @@ void compose_survey(struct compose *c)
         takes_web_port |= edit_takes_port(new, PORT_HTTP) || edit_takes_port(new, PORT_HTTPS);
         if (p->preview != NULL)
             new->original = compose_stored(c, project_strip(p, project_prefixed(p, ""), new->name, ""));
+        private_values_compare_original(c, new);
     }
     c->edit.needs_proxies = p->needs_proxies;
     c->edit.proxies = takes_web_port ? find_proxies(c) : PROXIES_NOWHERE;

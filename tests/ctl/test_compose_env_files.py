@@ -174,3 +174,10 @@ def test_env_file_is_not_compared_for_a_viewer(b: Bench) -> None:
     shop = Applied(b)
     [path] = [path for path, it in shop.responses.items() if base64.b64decode(it.get("data", "")).startswith(b"# Only root")]
     assert shop.run(FILES, words="verify", forbidden=path) == 0 and "only an operator can read" in shop.said, shop.said
+
+
+def test_env_file_values_that_a_copy_shares_are_named(b: Bench) -> None:
+    for level in (14, 15):
+        shop = Applied(b, level=level)
+        shop.run({"defaults.env": "LEVEL=2\n", ".env": HOOK + "MODE=live\n"}, words="diff --as=pr-1")
+        assert "The copy of web has env_file values of its original (HOOK, MODE)" in shop.said, shop.said
