@@ -503,8 +503,7 @@ size_t publish_own_count(const struct publish_rules *rules)
 
 const struct published_url *publish_find_entry_port(const struct publish_rules *rules, unsigned port)
 {
-    assert(port != 0);
-    for (size_t i = 0; i < rules->count; i++)
+    for (size_t i = 0; i < rules->count && port != 0; i++)
         if (rules->urls[i].entry_port == port)
             return &rules->urls[i];
     return NULL;

@@ -45,7 +45,8 @@ class Ports:
         assert status in (None, result.returncode), result
         return result.stdout + result.stderr
 
-    def apply(self, name: str, *lines: str, status: int = 0, force: bool = False, start: str = "/usr/bin/python3 -S %Y/echo.py") -> str:
+    def apply(self, name: str, *lines: str, status: int = 0, force: bool = False,
+              start: str = "/usr/bin/python3 -S %Y/echo.py") -> str:
         self.one.write(f"/root/{name}/echo.py", ECHO)
         self.one.write(f"/root/{name}/{name}.service", UNIT.format(start) + "".join(f"{line}\n" for line in lines))
         return self.ctl("apply", *["--force"] * force, f"/root/{name}", status=status)
@@ -64,7 +65,7 @@ def check_a_taken_port(ports: Ports) -> None:
     line = "Publish=tcp://mail.test:2525"
     assert f"another program listens on that port on {two.name} " in ports.apply("mail", line, status=1)
     ports.apply("mail", line, force=True)
-    assert [ports.says(host, port) for host, port in ((one, 2525), (two, 2525), (two, 1883))] == ["hello\n", "stranger\n", "hello\n"]
+    assert [ports.says(one, 2525), ports.says(two, 2525), ports.says(two, 1883)] == ["hello\n", "stranger\n", "hello\n"]
     assert f"not served by {two.name}" in ports.ctl("status", "mail/", status=None)
     wait_until(ports.problems, 60, "the warning", accept=lambda found: f"another program has port 2525 on {two.name}" in found)
     two.systemctl("stop", "stranger")
@@ -123,6 +124,7 @@ SSHD = Path("/usr/sbin/sshd")
 SERVE_GIT = """#!/bin/sh
 mkdir -p /run/sshd
 test -d /data/repo.git || git init -q --bare -b main --template= /data/repo.git
+install -m600 /etc/key /run/key
 exec /usr/sbin/sshd -De -f /etc/sshd.conf
 """
 SSHD_CONF = "HostKey /run/key\nAuthorizedKeysFile /etc/authorized\nStrictModes no\nUsePAM no\nPidFile none\n"
@@ -137,8 +139,8 @@ def git_image(key: str, public_key: str) -> Image:
     return Image("", {
         **{str(path)[1:]: Path(path).read_bytes() for path in (*programs, *libraries)},
         **{f"usr/bin/git-{verb}": f'#!/bin/sh\nexec git {verb} "$@"\n' for verb in ("receive-pack", "upload-pack")},
-        "etc/passwd": "root:*:0:0::/:/bin/sh\nsshd:*:100:100::/run/sshd:/bin/false\n", "etc/key": key, "etc/authorized": public_key,
-        "etc/sshd.conf": SSHD_CONF, "serve": SERVE_GIT.replace("exec", "install -m600 /etc/key /run/key\nexec"),
+        "etc/passwd": "root:*:0:0::/:/bin/sh\nsshd:*:100:100::/run/sshd:/bin/false\n",
+        "etc/key": key, "etc/authorized": public_key, "etc/sshd.conf": SSHD_CONF, "serve": SERVE_GIT,
     }, {"Cmd": ["/serve"], "Env": ["PATH=/bin:/usr/bin"]})
 
 
@@ -171,7 +173,8 @@ def test_git_keeps_its_address_through_a_power_cut(lab: Lab) -> None:
                            "sh", "-ec", script], timeout=60).stdout
 
     def push(message: str) -> None:
-        git(f"cd /root/work; git -c user.name=a -c user.email=a@git.test commit -q --allow-empty -m {message}; git push -q {url} main")
+        git(f"cd /root/work; git -c user.name=a -c user.email=a@git.test commit -q --allow-empty -m {message};"
+            f"git push -q {url} main")
 
     git("git init -q -b main /root/work")
     push("before")
