@@ -8,6 +8,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checks/applications.c \
 	fleetd/scheduler/checks/changes.c fleetd/scheduler/checks/changes.h \
 	fleetd/scheduler/checks/checks.c fleetd/scheduler/checks/checks.h fleetd/scheduler/checks/rows.h \
+	fleetd/scheduler/checks/copies.c \
 	fleetd/scheduler/checks/credentials.c \
 	fleetd/scheduler/checks/cycles.c \
 	fleetd/scheduler/checks/data.c \

@@ -22,6 +22,14 @@ static const struct {
     {"ConfigurationDirectory", "%E/", {"/etc/", "/etc/"}},
 };
 
+bool prefix_is_word_of(const char *copy, const char *text)
+{
+    for (const char *at = text; copy[0] != '\0' && (at = strstr(at, copy)) != NULL; at++)
+        if ((at == text || !isalnum((unsigned char)at[-1])) && !isalnum((unsigned char)at[strlen(copy)]))
+            return true;
+    return false;
+}
+
 bool prefix_is_directory_option(const char *option)
 {
     for (size_t i = 0; i < ARRAY_SIZE(roots); i++)

@@ -28,6 +28,9 @@ bool prefix_names_match(const struct name_set *set, const char *word);
 bool prefix_is_implied(const char *word);
 bool prefix_has_implied(const char *text); /* Whether the unit's name is anywhere in the text. */
 
+/* Whether the name of a copy is a word of the text, as "staging" is of "postgres.url.shop_staging". */
+bool prefix_is_word_of(const char *copy, const char *text);
+
 bool prefix_is_directory_option(const char *option);
 
 /* Podman's name for what a Quadlet file defines. The caller owns it. */

@@ -40,7 +40,8 @@ static const char *find_client(struct unit_changes *changes, uint64_t set, const
     return NULL;
 }
 
-/* Refuses that two applications have a service that one of them publishes, or uses itself. */
+/* Refuses that two applications have a service that one of them publishes or uses itself, and that a copy
+ * joins any service. */
 static int compare_service(struct unit_changes *changes, struct unit_change *change, uint64_t set,
                            const char *service, const struct name_user *other, struct err *err)
 {
@@ -52,8 +53,15 @@ static int compare_service(struct unit_changes *changes, struct unit_change *cha
     _cleanup_(freep) char *who = NULL;
 
     if (!is_published && client == NULL &&
-        !shared_name_is_published(change->name, change->requirements, service))
-        return 0;
+        !shared_name_is_published(change->name, change->requirements, service)) {
+        if (!change->is_prefixed)
+            return 0;
+        who = application_describe_unit(other->unit, other->application);
+        return err_set(err, -EINVAL,
+                       "the copy would join the service %s of %s; rename the unit or port, or choose another "
+                       "name for --as",
+                       service, who);
+    }
     who = application_describe_unit(other->unit, other->application);
     return err_set(err, -EINVAL, "it shares the service %s with %s, so %s%s would reach both; rename one of the units or ports",
                    service, who, is_published || client == NULL ? "the visitors of its URL" : "the requests of ", is_published ? "" : client ?: "");

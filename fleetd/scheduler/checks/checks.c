@@ -58,6 +58,9 @@ static const struct check checks[] = {
     {"addon-version",    check_addon_version,    NULL,                  {FORCE,  FORCE,  SKIP,   SKIP,   SKIP}},
     /* Only "apply" of a directory takes units over. */
     {"takeover",         check_takeover,         NULL,                  {FORCE,  SKIP,   SKIP,   SKIP,   SKIP}},
+    /* Only "apply" knows that an application is a copy. */
+    {"copy-urls",        check_copy_urls,        NULL,                  {FORCE,  SKIP,   SKIP,   SKIP,   SKIP}},
+    {"copy-secrets",     NULL,                   check_copy_secrets,    {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
     {"guarded-services", check_guarded_services, NULL,                  {FORCE,  FORCE,  FORCE,  FORCE,  WARN}},
     {"shared-data",      check_shared_data,      NULL,                  {FORCE,  FORCE,  FORCE,  FORCE,  WARN}},
     {"other-services",   check_other_services,   NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},

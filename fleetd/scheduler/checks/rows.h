@@ -10,6 +10,10 @@ check_all check_programs;
 /* applications.c */
 check_each check_guarded_services, check_other_services, check_foreign_names, check_shared_data,
     check_left_data, check_shared_networks, check_same_credential;
+/* copies.c */
+check_each check_copy_urls;
+check_all check_copy_secrets;
+
 /* credentials.c */
 check_all check_credentials;
 /* cycles.c */

@@ -143,20 +143,34 @@ static void hosts_have_podman(struct world *world)
     world->host_response = "{}";
 }
 
-static void has_removed_key(struct world *world)
+static void set_credential(struct world *world, const char *name, const char *value)
 {
     Fleet__SetCredential set = FLEET__SET_CREDENTIAL__INIT;
-    Fleet__RemoveCredential remove = FLEET__REMOVE_CREDENTIAL__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    set.name = remove.name = (char *)"key";
-    set.value = (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)"v"};
+    set.name = (char *)name;
+    set.value = (ProtobufCBinaryData){.len = strlen(value), .data = (uint8_t *)value};
     command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
     command.set_credential = &set;
     world_apply(world, &command);
+}
+
+static void has_removed_key(struct world *world)
+{
+    Fleet__RemoveCredential remove = FLEET__REMOVE_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    set_credential(world, "key", "v");
+    remove.name = (char *)"key";
     command.body_case = FLEET__COMMAND__BODY_REMOVE_CREDENTIAL;
     command.remove_credential = &remove;
     world_apply(world, &command);
+}
+
+static void has_equal_keys(struct world *world)
+{
+    set_credential(world, "key", "v");
+    set_credential(world, "qa-key", "v");
 }
 
 /* clang-format off */
@@ -192,6 +206,10 @@ static const struct fault faults[] = {
      RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "removes the PublishAllow="},
     {"addon-version", "RR---", X, RUNS FLEET "AddOn=x 2\n", RUNS FLEET "AddOn=x 1\n", .said = "the older version 1"},
     {"takeover", "R----", X, STATE("x"), STATE("x") "Nice=1\n", .said = "has its data in /var/lib/x"},
+    {"copy-urls", "R----", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test/api\n", .said = "the copy would get visitors of other.service",
+     .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
+    {"copy-secrets", "W----", X, RUNS, RUNS "LoadCredential=qa-key\n", .said = "qa-key equals key", .prepare = has_equal_keys,
+     .other = RUNS "LoadCredential=key\n"},
     {"guarded-services", "RRRRW", X, RUNS, RUNS FLEET "Announce=other:80\n", .said = "visitors of its URL would reach both",
      .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
     {"shared-data", "RRRRW", X, RUNS, STATE("rows"), .said = "and both write to it", .other = STATE("rows")},
@@ -301,6 +319,7 @@ static bool check_in_leader(struct world *world, const struct fault *fault, enum
 static bool check_by_request(struct world *world, const struct fault *fault, enum change_way way, char **ret)
 {
     _cleanup_(freep) char *path = xasprintf(V1 "/units/%s", fault->unit);
+    const bool is_copy = str_has_prefix(fault->check, "copy-");
     json_t *units = json_array();
 
     for (size_t i = 0; i < 1u + has_twin(fault); i++) {
@@ -310,9 +329,13 @@ static bool check_by_request(struct world *world, const struct fault *fault, enu
                                                          : json_pack("{s:s, s:b, s:o}", "name", name, "apply",
                                                                      1, "options", options_of(fault->bad)));
     }
-    if (way == WAY_POST && streq(fault->check, "takeover"))
+    if (way == WAY_POST && (is_copy || streq(fault->check, "takeover")))
         json_object_set_new(json_array_get(units, 0), "folder", json_integer(0));
-    if (way == WAY_POST)
+    if (way == WAY_POST && is_copy)
+        ask_json(world, "POST", V1 "/units",
+                 json_pack("{s:O, s:[s], s:[s]}", "units", units, "folders", "/other/qa", "origins",
+                           "h:/other as qa"));
+    else if (way == WAY_POST)
         ask_json(world, "POST", V1 "/units",
                  json_pack("{s:O, s:[s], s:b}", "units", units, "folders", "/new", "allAtOnce",
                            is_at_once(fault)));
@@ -397,6 +420,94 @@ static void applies(struct world *world, const char *name, const char *text, uns
              json_pack("{s:[{s:s, s:b, s:s, s:o}]}", "units", "name", name, "apply", 1, "desiredState",
                        "launched", "options", options_of(text)));
     assert_int_equal(world->status, status);
+}
+
+#define SITE(url) RUNS FLEET "Announce=80\nPublish=" url "\n"
+#define VISITORS  "the copy would get visitors of "
+
+/* The application shop has shop.service, and its copy pr-1 has pr-1-new.service. */
+static const struct branch {
+    const char *name, *original, *copy;
+    unsigned status;
+    const char *said; /* NULL: nothing about a copy. */
+} branches[] = {
+    {"its own name", SITE("http://shop.test"), SITE("http://pr-1.shop.test"), 200, NULL},
+    {"a name that nobody has", SITE("http://shop.test"), SITE("http://12.shop.test"), 200, NULL},
+    {"the same URL", SITE("http://shop.test"), SITE("http://shop.test"), 400, "it is taken by"},
+    {"a path below", SITE("http://shop.test"), SITE("http://shop.test/api"), 400, VISITORS "shop.service"},
+    {"a path above", SITE("http://shop.test/api"), SITE("http://SHOP.test"), 400, VISITORS},
+    {"another scheme", SITE("https://shop.test"), SITE("http://shop.test/api"), 400, VISITORS},
+    {"its second URL", SITE("http://shop.test"), SITE("http://pr-1.test\nPublish=http://shop.test/a"), 400,
+     VISITORS},
+    {"a redirect", SITE("http://shop.test/a"), SITE("http://pr-1.test\nPublishRedirect=shop.test"), 400,
+     VISITORS},
+    {"the name of a redirect", SITE("http://shop.test\nPublishRedirect=www"), SITE("http://www.shop.test/a"),
+     400, VISITORS},
+    {"a name of a wildcard", SITE("http://*.shop.test"), SITE("http://api.shop.test"), 400, VISITORS},
+    {"its own name below a wildcard", SITE("http://*.shop.test"), SITE("http://api-pr-1.shop.test"), 200,
+     NULL},
+    {"the name of another copy", SITE("http://*.shop.test"), SITE("http://pr-12.shop.test"), 400, VISITORS},
+    {"its name in the domain", SITE("http://shop.pr-1"), SITE("http://shop.pr-1/api"), 400, VISITORS},
+    {"its own path", SITE("http://shop.test"), SITE("http://shop.test/pr-1"), 200, NULL},
+    {"a service", RUNS FLEET "Announce=25\n", RUNS FLEET "Announce=25\nServiceAlias=shop\n", 400,
+     "the copy would join the service shop of shop.service"},
+    {"a secret under another name", RUNS "LoadCredential=key\n", RUNS "LoadCredential=pr-1-equal\n", 200,
+     "the copy has secrets of its original (pr-1-equal equals key)"},
+    {"the secret of a job", RUNS "Type=oneshot\nLoadCredential=key\n" FLEET "RunOnce=yes\n",
+     RUNS "LoadCredential=pr-1-equal\n", 200, "pr-1-equal equals key"},
+    {"its own secret", RUNS "LoadCredential=key\n", RUNS "LoadCredential=pr-1-other\n", 200, NULL},
+    {"a secret that the original does not use", RUNS, RUNS "LoadCredential=pr-1-equal\n", 200, NULL},
+};
+
+static void apply_directory(struct world *world, bool is_copy, const char *text, bool is_forced)
+{
+    ask_json(world, "POST", V1 "/units",
+             json_pack("{s:[{s:s, s:b, s:s, s:i, s:o}], s:[s], s:[s], s:b}", "units", "name",
+                       is_copy ? "pr-1-new.service" : "shop.service", "apply", 1, "desiredState", "launched",
+                       "folder", 0, "options", options_of(text), "folders",
+                       is_copy ? "./shop/pr-1" : "./shop", "origins",
+                       is_copy ? "ci:/job/shop as pr-1" : "desk:/shop", "allowSharing", is_forced));
+}
+
+static void try_branch(struct world *world, const struct branch *branch)
+{
+    _cleanup_(freep) char *edited = xasprintf("%s[Service]\nNice=1\n", branch->copy);
+    uint64_t version;
+
+    add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
+    set_setting(world, "service_network", "10.96.0.0/16");
+    set_credential(world, "key", "v");
+    set_credential(world, "pr-1-equal", "v");
+    set_credential(world, "pr-1-other", "w");
+    apply_directory(world, false, branch->original, false);
+    assert_int_equal(world->status, 200);
+
+    version = registry_version(world->registry);
+    apply_directory(world, true, branch->copy, false);
+    if (world->status != branch->status ||
+        (strstr(world->body, branch->said ?: "the copy") != NULL) != (branch->said != NULL))
+        fail_msg("%s: %u %s", branch->name, world->status, world->body);
+    assert_int_equal(registry_version(world->registry) == version, branch->status != 200);
+    if (strstr(world->body, "--force") == NULL)
+        return;
+
+    /* The remedy works, and is needed only once. */
+    apply_directory(world, true, branch->copy, true);
+    assert_int_equal(world->status, 200);
+    assert_has(world, branch->said);
+    apply_directory(world, true, edited, false);
+    assert_int_equal(world->status, 200);
+}
+
+static void a_copy_shares_nothing_without_a_word(void **state)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(branches); i++) {
+        void *world;
+
+        world_setup_newest(&world);
+        try_branch(world, &branches[i]);
+        world_teardown(&world);
+    }
 }
 
 static void a_stored_cycle_refuses_no_stop(void **state)
@@ -499,6 +610,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_check_meets_its_fault_on_every_way),
+        cmocka_unit_test(a_copy_shares_nothing_without_a_word),
         NEWEST(a_stored_unit_is_unfit_for_too_few_machines_or_no_network),
         NEWEST(a_stored_cycle_refuses_no_stop),
         NEWEST(a_revision_that_waits_for_its_rollout_counts_in_a_cycle),
