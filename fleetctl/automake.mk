@@ -23,6 +23,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/edit.c fleetctl/compose/edit.h \
 	fleetctl/compose/guards/guard.c fleetctl/compose/guards/guard.h \
 	fleetctl/compose/guards/guards.c fleetctl/compose/guards/guards.h \
+	fleetctl/compose/guards/access.c \
 	fleetctl/compose/guards/databases.c \
 	fleetctl/compose/guards/mounts.c \
 	fleetctl/compose/guards/ports.c \
@@ -43,6 +44,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/survey.c fleetctl/compose/survey.h \
 	fleetctl/compose/trial.c fleetctl/compose/trial.h \
 	fleetctl/compose/volumes.c fleetctl/compose/volumes.h \
+	fleetctl/convert/access.c fleetctl/convert/access.h \
 	fleetctl/convert/build.c fleetctl/convert/build.h \
 	fleetctl/convert/caddy.c fleetctl/convert/caddy.h \
 	fleetctl/convert/checksum.c fleetctl/convert/checksum.h \
@@ -54,6 +56,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/docker.c fleetctl/convert/docker.h \
 	fleetctl/convert/draft.c fleetctl/convert/draft.h \
 	fleetctl/convert/drift.c fleetctl/convert/drift.h \
+	fleetctl/convert/emptied.c fleetctl/convert/emptied.h \
 	fleetctl/convert/env_files.c fleetctl/convert/env_files.h \
 	fleetctl/convert/final_check.c fleetctl/convert/final_check.h \
 	fleetctl/convert/fleet_keys.c fleetctl/convert/fleet_keys.h \
@@ -69,9 +72,11 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/outside_hosts.c fleetctl/convert/outside_hosts.h \
 	fleetctl/convert/passwords.c fleetctl/convert/passwords.h \
 	fleetctl/convert/placeholders.c fleetctl/convert/placeholders.h \
+	fleetctl/convert/preview.c fleetctl/convert/preview.h \
 	fleetctl/convert/process.c fleetctl/convert/process.h \
 	fleetctl/convert/project.c fleetctl/convert/project.h \
 	fleetctl/convert/proxy.c fleetctl/convert/proxy.h \
+	fleetctl/convert/redact.c fleetctl/convert/redact.h \
 	fleetctl/convert/restriction.c fleetctl/convert/restriction.h \
 	fleetctl/convert/route.c fleetctl/convert/route.h \
 	fleetctl/convert/routes.c fleetctl/convert/routes.h \
@@ -120,6 +125,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/builds/scratch.c fleetctl/builds/scratch.h \
 	fleetctl/builds/stored_image.c fleetctl/builds/stored_image.h \
 	fleetctl/files/attach.c fleetctl/files/attach.h \
+	fleetctl/files/confinement.c fleetctl/files/confinement.h \
 	fleetctl/files/image_files.c fleetctl/files/image_files.h \
 	fleetctl/files/private_files.c fleetctl/files/private_files.h \
 	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \

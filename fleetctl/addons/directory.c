@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "fleetctl/addons/settings.h"
+#include "fleetctl/files/confinement.h"
 #include "fleetctl/files/overlay.h"
 #include "fleetctl/output/output.h"
 #include "units/addon.h"
@@ -36,8 +37,12 @@ static char *path_in(const char *directory, const char *name)
 int addon_directory_read_file(const char *path, char **ret, struct err *err)
 {
     size_t size = 0;
-    const int r = file_read_at(AT_FDCWD, path, FILE_REGULAR | FILE_NO_LINK, TEXT_SIZE_MAX, ret, &size);
+    _cleanup_(freep) char *real = realpath(path, NULL);
+    int r;
 
+    if (real != NULL && confinement_refusal(real) != NULL)
+        return err_set(err, -EPERM, "%s: %s", path, confinement_refusal(real));
+    r = file_read_at(AT_FDCWD, path, FILE_REGULAR | FILE_NO_LINK, TEXT_SIZE_MAX, ret, &size);
     if (r == -ENOENT || r == -ENOTDIR)
         return 0;
     if (r < 0)
@@ -243,6 +248,7 @@ static int lay_below(const char *directory, const struct addon_settings *setting
 
     if (mkdtemp(top) != NULL) {
         strlist_add(temporary, top);
+        confinement_allow(top);
         real = realpath(top, NULL);
     }
     r = real != NULL ? write_files(real, settings, settings_path) : -errno;

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/changes/local_files.h"
+#include "fleetctl/files/confinement.h"
 #include "units/quadlet/names.h"
 #include "units/quadlet/values.h"
 #include "units/text.h"
@@ -97,6 +98,8 @@ static int add_value(struct recipe *recipe, const struct key *key, const char *v
                        key->name, source);
     if (streq(key->name, "BuildArg")) {
         value = equals[0] != '\0' ? equals + 1 : getenv(name);
+        if (value != NULL && equals[0] == '\0' && str_has_prefix(name, OWN_VARIABLES_PREFIX))
+            return err_set(err, -EINVAL, "%s " OWN_VARIABLE_REFUSAL, name);
         return value != NULL ? recipe_add_argument(recipe, name, value, err) : 0;
     }
     if (text_has_word("ForceRM TLSVerify", key->name))

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "fleetctl/files/confinement.h"
 
 #define STATUS_NOT_STARTED 127
 #define STATUS_SIGNAL      128
@@ -46,6 +47,17 @@ int scratch_open(const char *text, struct err *err)
     return scratch_write(fd, text, strlen(text), err) ?: TAKE_FD(fd);
 }
 
+/* A secret or an option of a build can name any variable of the builder. */
+static void unset_own_variables(void)
+{
+    char **kept = environ;
+
+    for (char **entry = environ; *entry != NULL; entry++)
+        if (!str_has_prefix(*entry, OWN_VARIABLES_PREFIX))
+            *kept++ = *entry;
+    *kept = NULL;
+}
+
 pid_t scratch_start(const char *const *argv, const struct strlist *environment, int input_fd, int output_fd)
 {
     const pid_t pid = fork();
@@ -53,6 +65,7 @@ pid_t scratch_start(const char *const *argv, const struct strlist *environment, 
     if (pid != 0)
         return pid < 0 ? -errno : pid;
     prctl(PR_SET_PDEATHSIG, SIGTERM);
+    unset_own_variables();
     for (size_t i = 0; environment != NULL && i < environment->count; i++)
         putenv(environment->items[i]);
     if (input_fd < 0)

@@ -10,6 +10,7 @@
 #include "dns/client/names_conf.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
+#include "fleetctl/convert/passwords.h"
 #include "fleetctl/files/overlay.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
@@ -157,6 +158,17 @@ static char *find_shared(const struct apply_as *as, const char *line, bool is_in
     return text != NULL ? xasprintf("%s in %s/", text, as->ctl->options.as) : NULL;
 }
 
+/* 'line' is one that the original has, too. The message must not quote it. */
+static void check_password(struct apply_as *as, const char *path, unsigned number, const char *line)
+{
+    if (password_is_in_text(line))
+        report(as, path, number,
+               xasprintf("the copy gets the original's password in this line: if that is not meant, override "
+                         "it in %s/",
+                         as->ctl->options.as),
+               false);
+}
+
 /* A drop-in of the overlay is written for this application alone, so what it shares is meant. */
 static void check_option(struct apply_as *as, const struct local_file *local,
                          const struct unit_option *option)
@@ -174,6 +186,8 @@ static void check_option(struct apply_as *as, const struct local_file *local,
     _cleanup_(freep) char *leak = prefix_leak_in_option(&as->names, option);
     bool is_certain = true;
 
+    if (!is_upper && (str_has_prefix(option->name, "Exec") || streq(option->name, "Environment")))
+        check_password(as, path, line, option->value);
     prefix_list_resources(option, &resources);
     for (size_t i = 0; i < resources.count && leak == NULL; i++) {
         const char *resource = resources.items[i];
@@ -226,6 +240,7 @@ static void search_file(struct apply_as *as, const struct local_file *unit,
     /* A file of the overlay shares an address on purpose, and a page only links to it. */
     const bool may_share =
         str_has_suffix(path, upper) || text_has_word(".htm .html .md .txt .xml", strrchr(path, '.') ?: path);
+    const bool has_variables = !str_has_suffix(path, upper) && str_has_suffix(path, ".env");
     unsigned errors = 0, warnings = 0;
     _cleanup_(strbuf_done) struct strbuf text = {0};
     char *rest;
@@ -242,6 +257,8 @@ static void search_file(struct apply_as *as, const struct local_file *unit,
 
         if (is_comment(line))
             continue;
+        if (has_variables)
+            check_password(as, path, number, line);
         leak = prefix_leak_in_line(&as->names, line, is_for_container);
         if (leak == NULL) {
             leak = find_shared(as, line, is_for_container, &is_error);
@@ -355,16 +372,6 @@ static void set_view(struct shared_view *view, const struct member *members, siz
     view->has_own_network = quadlet != NULL && !strlist_has(&quadlet->networks, "host");
 }
 
-/* Whether the copy's name is a word of the credential's, as in "postgres.url.shop_staging". */
-static bool is_named_after(const char *credential, const char *copy)
-{
-    for (const char *at = credential; (at = strstr(at, copy)) != NULL; at++)
-        if ((at == credential || !isalnum((unsigned char)at[-1])) &&
-            !isalnum((unsigned char)at[strlen(copy)]))
-            return true;
-    return false;
-}
-
 /* Another application may generate a credential for the copy, under a name without the prefix. A credential
  * of the original never counts, nor one that the copy sets itself, or that exists with the prefix. */
 static int find_own_credentials(struct apply_as *as, const struct member *members, size_t count,
@@ -376,7 +383,7 @@ static int find_own_credentials(struct apply_as *as, const struct member *member
         for (size_t j = 0; j < members[i].requirements->credentials.count; j++) {
             const char *name = members[i].requirements->credentials.items[j].name;
             _cleanup_(freep) char *renamed = xasprintf("%s%s", as->names.prefix, name);
-            bool is_own = is_named_after(name, as->ctl->options.as) && !credential_is_pattern(name) &&
+            bool is_own = prefix_is_word_of(as->ctl->options.as, name) && !credential_is_pattern(name) &&
                           !name_set_has(&as->credentials, name);
 
             for (size_t k = 0; k < count && is_own; k++)

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/terminal.h"
 
 #define REFUSAL_PREFIX "unit " /* "unit NAME: why". The API's errors have no member for the unit. */
 
@@ -72,9 +73,30 @@ void apply_source_report(struct apply_source *source, const struct findings *fin
     const unsigned consents = consents_of(&source->ctl->options);
 
     for (size_t i = 0; i < findings->count; i++) {
-        print_finding(source, &findings->items[i], consents);
+        if (findings->items[i].severity != SEVERITY_QUESTION)
+            print_finding(source, &findings->items[i], consents);
         source->is_refused |= finding_refuses(&findings->items[i], consents);
     }
+}
+
+void apply_source_ask(struct apply_source *source, const struct findings *findings)
+{
+    bool has_question = false;
+
+    if (source->is_refused || source->ctl->options.force || !terminal_has_person())
+        return;
+    for (size_t i = 0; i < findings->count; i++) {
+        const struct finding *finding = &findings->items[i];
+
+        if (finding->severity != SEVERITY_QUESTION)
+            continue;
+        print_error("%s: %s",
+                    source->type->cite(source, finding->unit, finding->option, finding->value)
+                        ?: finding->unit,
+                    finding->what);
+        has_question = true;
+    }
+    source->is_refused = has_question && !terminal_confirm("Allow that?");
 }
 
 /* ---- warnings about files ---- */

@@ -87,6 +87,10 @@ const char *apply_source_cite(struct apply_source *source, const char *unit);
  * remedy. */
 void apply_source_report(struct apply_source *source, const struct findings *findings);
 
+/* Asks a person once for all questions among the findings, unless --force or an error has settled them. Only
+ * "yes" lets the command go on. */
+void apply_source_ask(struct apply_source *source, const struct findings *findings);
+
 /* Prints a warning about a unit. The format may have the marks of units/notation.h. */
 void apply_source_warn(struct apply_source *source, const struct local_file *unit, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -24,8 +24,7 @@ static bool has_entry(const char *directory, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* NULL: the directory is in no checkout. */
-static char *find_top(const char *real)
+char *checkout_top(const char *real)
 {
     _cleanup_(freep) char *top = xstrdup(real);
 
@@ -36,7 +35,7 @@ static char *find_top(const char *real)
 
 char *checkout_directory_name(const char *real)
 {
-    _cleanup_(freep) char *top = find_top(real);
+    _cleanup_(freep) char *top = checkout_top(real);
 
     if (top == NULL)
         return xstrdup(real);
@@ -67,7 +66,7 @@ static char *follow(const char *directory, const char *name, const char *prefix)
 
 bool checkout_find(const char *real, struct checkout *ret)
 {
-    char *top = find_top(real);
+    char *top = checkout_top(real);
 
     if (top == NULL)
         return false;
@@ -177,7 +176,7 @@ char *checkout_marks(const char *real)
 {
     _cleanup_(strlist_done) struct strlist sources = {0}, remotes = {0};
     struct strbuf marks = {0};
-    char *top = find_top(real);
+    char *top = checkout_top(real);
 
     if (top != NULL)
         strlist_take(&sources, top);

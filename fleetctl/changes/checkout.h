@@ -11,6 +11,9 @@ struct checkout {
     char *common; /* The one that it shares with the other worktrees of its repository. */
 };
 
+/* NULL: the directory is in no checkout. */
+char *checkout_top(const char *real);
+
 /* Returns false if the directory is in no checkout. */
 bool checkout_find(const char *real, struct checkout *ret);
 void checkout_done(struct checkout *checkout);

@@ -9,7 +9,8 @@
 enum severity {
     SEVERITY_REMARK, /* It needs nothing from the user, and --fatal-warnings ignores it. */
     SEVERITY_WARNING,
-    SEVERITY_ERROR, /* The command changes nothing, unless an option overrules the finding. */
+    SEVERITY_QUESTION, /* apply_source_ask() asks a person. A script has got a warning from elsewhere. */
+    SEVERITY_ERROR,    /* The command changes nothing, unless an option overrules the finding. */
 };
 
 /* The options by which a user accepts an error. They are bits. */

@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/str.h"
+#include "fleetctl/files/confinement.h"
 #include "fleetctl/files/local_tree.h"
 #include "fleetctl/files/overlay.h"
 #include "units/check.h"
@@ -161,10 +162,13 @@ void local_file_update_hash(struct local_file *s)
 int local_file_read(const char *path, const char *unit_path, struct local_file **ret, struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *s = NULL;
-    _cleanup_(freep) char *found = overlay_find(path), *text = NULL;
+    _cleanup_(freep) char *found = overlay_find(path), *real = realpath(found, NULL), *text = NULL;
+    const char *refusal = real != NULL ? confinement_refusal(real) : NULL;
     size_t size;
     int r;
 
+    if (refusal != NULL)
+        return err_set(err, -EPERM, "%s", refusal);
     r = read_text(found, &text, &size, err);
     if (r < 0)
         return r;

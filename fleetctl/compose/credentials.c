@@ -164,6 +164,40 @@ static bool is_used(struct compose *c, const char *name)
     return str_has_prefix(name, PUBLISH_PASSWORD_PREFIX);
 }
 
+/* The original's credential for the same variable or file, best of the same service; NULL: it has none. */
+static const char *find_original(struct compose *c, const struct edit_secret *secret)
+{
+    struct project *p = &c->project;
+    const char *prefix = project_prefixed(p, ""),
+               *namesake = project_strip(p, prefix, name_map_name(secret), ""),
+               *project = project_text(p, "%s-", project_strip(p, prefix, p->name, "")), *found = NULL;
+
+    JSON_FOREACH (credential, compose_stored_credentials(c)) {
+        const char *name = ctl_api_text(credential, "name");
+
+        if (!streq(ctl_api_text(credential, "state"), "set") || !str_has_prefix(name, project))
+            continue;
+        if (streq(name, namesake) || (found == NULL && streq(strchrnul(name, '.'), strchrnul(namesake, '.'))))
+            found = name;
+    }
+    return found;
+}
+
+/* The leader names the secrets that a preview has in common with its original, but only when it has them. So
+ * a dry run asks for those that are not stored yet. If the user may not ask, the dry run itself says why. */
+static void foretell_shared(struct compose *c)
+{
+    NAME_SET_FOREACH (name, &c->missing) {
+        const struct edit_secret *secret = name_map_get(&c->edit.secrets, name->name);
+        struct compose_unit *new = name_map_get(&c->edit.after, secret->unit);
+        const char *original = secret->gap == NULL ? find_original(c, secret) : NULL,
+                   *value = read_value(c, name_map_get(&c->project.credentials, name->name));
+
+        if (original != NULL && c->cluster->has_value(c->ctl, original, value, &(struct err){0}) > 0)
+            strlist_add(&new->shared, secret->target);
+    }
+}
+
 void compose_credentials_compare(struct compose *c)
 {
     NAME_MAP_FOREACH (struct edit_secret, secret, &c->edit.secrets) {
@@ -181,6 +215,8 @@ void compose_credentials_compare(struct compose *c)
     NAME_MAP_FOREACH (struct compose_unit, old, &c->edit.before)
         if (edit_changes(old))
             compare_lost(c, old);
+    if (c->project.preview != NULL && !c->may_pull)
+        foretell_shared(c);
 }
 
 /* ---- storing ---- */

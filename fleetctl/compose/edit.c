@@ -10,6 +10,7 @@ static void unit_done(void *data)
     struct compose_unit *unit = data;
 
     requirements_free(unit->rules);
+    strlist_done(&unit->shared);
     if (unit->local == NULL)
         unit_file_free(unit->file);
 }

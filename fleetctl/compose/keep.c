@@ -8,6 +8,7 @@
 #include "fleetctl/compose/private_values.h"
 #include "fleetctl/compose/programs.h"
 #include "fleetctl/compose/reach.h"
+#include "fleetctl/convert/preview.h"
 #include "fleetctl/convert/secrets.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/compose_record.h"
@@ -89,6 +90,19 @@ static bool has_stale_name(const struct compose_unit *old, const struct compose_
     return false;
 }
 
+/* Whether a stored preview is in a service of its original, as one of version 3.2 may be. */
+static bool lacks_prefix(struct project *p, const struct compose_unit *old)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    service_add_names(&old->rules->service, old->name, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (preview_owns_service(p, names.items[i]) &&
+            !str_has_prefix(names.items[i], project_prefixed(p, "")))
+            return true;
+    return false;
+}
+
 /* Two services of a converted application share a credential until one of them gets another value. */
 static bool has_other_credential(const struct project *p, const struct draft *d)
 {
@@ -127,12 +141,16 @@ void compose_keep(struct compose *c)
         const struct compose_unit *old = compose_stored(c, new->name);
 
         if (new->is_kept && is_edited &&
-            (lacks_name(old, new) || has_stale_name(old, new) || reach_is_withdrawn(c, old, new) ||
-             !streq(describe_ties(p, old), describe_ties(p, new)))) {
+            (lacks_name(old, new) || lacks_prefix(p, old) || has_stale_name(old, new) ||
+             reach_is_withdrawn(c, old, new) || !streq(describe_ties(p, old), describe_ties(p, new)))) {
             print_error("Service %s is renewed, because other services change its ports or ties",
                         new->service);
             new->is_kept = false;
         }
+        if (new->is_kept && lacks_prefix(p, old))
+            print_warning("service %s is unchanged, and gets clients of the original until it is renewed: "
+                          "fleetctl apply --regenerate %s",
+                          new->service, c->arguments);
     }
     reach_explain(c, is_edited);
     private_values_explain(c);

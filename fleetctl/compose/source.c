@@ -25,6 +25,7 @@
 #include "fleetctl/compose/volumes.h"
 #include "fleetctl/convert/load.h"
 #include "fleetctl/convert/placeholders.h"
+#include "fleetctl/files/confinement.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
 
@@ -208,6 +209,7 @@ static int make_directory(struct compose *c, struct apply_files *files, struct e
         return err_set(err, -EIO, "cannot create %s: %s; set TMPDIR to another directory", top,
                        strerror(errno));
     strlist_add(&files->shipped, top);
+    confinement_allow(top);
     p->output = project_text(p, "%s/", top);
     return 0;
 }
@@ -245,6 +247,7 @@ static void add_units(struct compose *c, const struct apply_files *files)
                                   .stem = d->name,
                                   .stored = d->stored,
                                   .lacking = &d->lacking,
+                                  .accesses = &d->accesses,
                                   .draft = d,
                                   .local = file->local};
     }

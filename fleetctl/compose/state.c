@@ -72,6 +72,9 @@ static const struct draft *service_of(struct project *p, const char *unit)
 void compose_report(struct compose *c, const struct findings *findings)
 {
     apply_source_report(&c->source, findings);
+    if (c->may_pull)
+        apply_source_ask(&c->source, findings);
     for (size_t i = 0; i < findings->count; i++)
-        compose_list_note(c, findings->items[i].check, service_of(&c->project, findings->items[i].unit));
+        if (findings->items[i].severity != SEVERITY_QUESTION)
+            compose_list_note(c, findings->items[i].check, service_of(&c->project, findings->items[i].unit));
 }

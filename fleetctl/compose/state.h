@@ -47,5 +47,5 @@ const char *compose_unit_name(const struct draft *service);
 /* Adds to the notes in the JSON output. 'service' is NULL for a note about the whole file. */
 void compose_list_note(struct compose *c, const char *name, const struct draft *service);
 
-/* Prints the findings, and adds them to those notes. */
+/* Prints the findings, and adds them to those notes. Before a change, it asks their questions. */
 void compose_report(struct compose *c, const struct findings *findings);

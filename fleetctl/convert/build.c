@@ -46,6 +46,8 @@ static void check_inside(struct project *p, const char *path)
 {
     _cleanup_(project_file_done) struct project_file file = {0};
 
+    if (p->skips_builds) /* Only the builder reads it. */
+        return;
     p->read(path, 0, &file);
     project_check_inside(p, path, &file);
 }

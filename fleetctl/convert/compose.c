@@ -4,12 +4,14 @@
 #include "fleetctl/convert/compose.h"
 
 #include "base/parse.h"
+#include "fleetctl/convert/access.h"
 #include "fleetctl/convert/checksum.h"
 #include "fleetctl/convert/commands.h"
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/direct.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/drift.h"
+#include "fleetctl/convert/emptied.h"
 #include "fleetctl/convert/final_check.h"
 #include "fleetctl/convert/fleet_keys.h"
 #include "fleetctl/convert/keys.h"
@@ -20,6 +22,7 @@
 #include "fleetctl/convert/placeholders.h"
 #include "fleetctl/convert/process.h"
 #include "fleetctl/convert/proxy.h"
+#include "fleetctl/convert/redact.h"
 #include "fleetctl/convert/routes.h"
 #include "fleetctl/convert/variables.h"
 #include "units/quadlet/quadlet.h"
@@ -156,15 +159,16 @@ static void run_steps(struct project *p, step_fn *const *steps, size_t count)
                 steps[i](d);
 }
 
-void compose_convert(struct project *p, const char *file_name)
+static void convert_project(struct project *p, const char *file_name)
 {
     /* Each step needs the results of the earlier ones for all services. */
     static step_fn *const reading[] = {fleet_keys_check,   direct_find_stored, links_read,
                                        links_read_ports,   mounts_read,        process_read,
                                        except_public_names};
     static step_fn *const converting[] = {keys_convert_service, mounts_add_nested};
-    static step_fn *const writing[] = {drift_check_service, routes_write, data_write, fleet_keys_write,
-                                       checksum_compute};
+    static step_fn *const writing[] = {drift_check_service, routes_write,     data_write,
+                                       fleet_keys_write,    checksum_compute, access_mark_volumes,
+                                       emptied_check};
     _cleanup_(draft_done) struct draft top = {.project = p};
 
     name_set_add(&p->names, QUADLET_REGISTRY_AUTH ".credential"); /* It belongs to the cluster. */
@@ -208,6 +212,12 @@ void compose_convert(struct project *p, const char *file_name)
         commands_list(p, &p->commands);
 }
 
+void compose_convert(struct project *p, const char *file_name)
+{
+    convert_project(p, file_name);
+    redact_error(p);
+}
+
 void compose_done(struct project *p)
 {
     name_set_done(&p->remarks);
@@ -221,6 +231,8 @@ void compose_done(struct project *p)
     name_map_done(&p->variables, NULL);
     name_map_done(&p->passwords, NULL);
     name_map_done(&p->placeholders, NULL);
+    name_map_done(&p->secret_words, NULL);
+    prefix_names_done(&p->preview_names);
     name_map_done(&p->noted_lines, NULL);
     name_map_done(&p->services, draft_done);
     name_map_done(&p->volumes, draft_done);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "fleetctl/convert/access.h"
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/passwords.h"
@@ -24,7 +25,6 @@
     "/dev /etc /proc /run /sys /var/run /var/lock /var/lib/nginx */tmp */log */logs *cache* */.npm *.pid " \
     "*.sock *.lock *.log *.pyc *_history /.dockerenv */docker-init"
 
-#define HARMLESS_OPTIONS "z nocopy noexec nosuid nodev private rprivate slave rslave"
 /* Every user of a machine can read these, and they have no sockets. */
 #define PUBLIC_PATHS                                                                              \
     "/etc/localtime /etc/timezone /usr/share/zoneinfo /etc/ssl/certs /usr/share/ca-certificates " \
@@ -95,18 +95,21 @@ void data_check_sharers(struct draft *d, const struct mount *m, const char *path
 void data_add_line(struct draft *d, const struct mount *m, const char *source)
 {
     char *options = project_text(d->project, "%s%s", m->is_read_only ? ",ro" : "", m->options);
+    const size_t first = name_set_count(&d->lines[IN_OWN]);
 
     name_set_add(&d->targets,
                  project_text(d->project, "%.*s", (int)(strlen(m->target) - str_has_suffix(m->target, "/")),
                               m->target));
     if (options[0] == ',')
         options[0] = ':';
-    if (!is_harmless(m->options, HARMLESS_OPTIONS))
+    if (!is_harmless(m->options, HARMLESS_MOUNT_OPTIONS))
         draft_note(d, NOTE_WARNING, m->at, "the mount option %s " OPENS_MACHINE, m->options + 1);
     if (strchr(source, ':') != NULL || strchr(m->target, ':') != NULL)
         draft_note(d, NOTE_BLOCKER, m->at, "`Volume=` cannot have a path with a colon: use `Mount=`");
     else
         draft_add_text(d, m->at, "Volume", project_text(d->project, "%s:%s%s", source, m->target, options));
+    if (!is_harmless(m->options, HARMLESS_MOUNT_OPTIONS))
+        access_mark(d, IN_OWN, first, m->at, project_text(d->project, "the mount option %s", m->options + 1));
 }
 
 /* Services that share data must share a machine. A directory of the host has a draft without a name. */
@@ -286,6 +289,8 @@ static bool fits(struct project *p, const char *path, size_t *entries, uint64_t 
     _cleanup_(project_file_done) struct project_file file = {0};
     const int r = p->read(project_path(p, path), 0, &file);
 
+    if (file.forbidden != NULL && !file.is_link)
+        project_check_inside(p, path, &file);
     if ((r < 0 && r != -EFBIG) || *entries == 0 || file.size > *bytes ||
         matches_any(basename(path), DATA_FILES) || strlen(path) > MANIFEST_PATH_MAX ||
         !project_spend(p, p->root->at, strlen(path)))
@@ -427,6 +432,8 @@ void data_add_directory(struct draft *d, const struct mount *m)
     struct draft *volume;
     bool is_users;
 
+    if (directory.forbidden != NULL)
+        project_check_inside(p, m->source, &directory);
     volume = add_volume(d, m);
     draft_add(volume, m->at, IN_OWN, "Copy", "false");
     if (p->is_direct) {
@@ -534,6 +541,7 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
     /* Behind a link, ".." leads elsewhere than in the text. An option such as "z" changes the files. */
     const bool is_plain = strstr(m->source, "..") == NULL,
                is_public = matches_any(path, PUBLIC_PATHS) && is_plain && m->options[0] == '\0';
+    const size_t first = name_set_count(&d->lines[IN_OWN]);
 
     if (matches_any(m->source, DOCKER_PATHS)) {
         draft_note(d, NOTE_BLOCKER, m->at, "%s is left out, because the machines run no Docker: %s",
@@ -552,6 +560,8 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
         return;
     }
     data_add_line(d, m, m->source);
+    if (!is_public || !m->is_read_only)
+        access_mark(d, IN_OWN, first, m->at, m->source);
     d->has_data_path |= d->project->is_direct && is_data_path(path);
     if (!d->project->is_direct && is_plain && is_data_path(path) &&
         is_data_path(project_real_path(d->project, path) ?: path) && strchr(path, '=') == NULL) {

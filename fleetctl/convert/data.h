@@ -5,6 +5,8 @@
 
 #include "fleetctl/convert/draft.h"
 
+#define HARMLESS_MOUNT_OPTIONS "z nocopy noexec nosuid nodev private rprivate slave rslave"
+
 #define COPIED_MAX  ((size_t)64 << 20) /* Bytes of all files that are sent with the units. */
 #define SCANNED_MAX ((size_t)64 << 10) /* A larger file is no configuration that names other services. */
 #define DATA_FILES  "*.db *.sqlite *.sqlite3 *.log *acme.json"

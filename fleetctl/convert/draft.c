@@ -7,6 +7,7 @@
 
 #include "base/utf8.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/redact.h"
 #include "units/exec_line.h"
 #include "units/quadlet/names.h"
 #include "units/quadlet/values.h"
@@ -21,6 +22,7 @@ void draft_done(void *draft)
     for (size_t i = 0; i < DRAFT_SECTION_COUNT; i++)
         name_set_done(&d->lines[i]);
     name_map_done(&d->places, NULL);
+    name_map_done(&d->accesses, NULL);
     name_set_done(&d->note_names);
     name_map_done(&d->environment, NULL);
     name_set_done(&d->host_names);
@@ -124,7 +126,8 @@ void draft_note(struct draft *d, enum note_kind kind, struct position at, const 
     va_start(ap, format);
     text = project_keep(p, notation_vformat(p->notation, format, ap));
     va_end(ap);
-    draft_add_note(d, kind, at, passwords_mask(p, text));
+    text = passwords_mask(p, text);
+    draft_add_note(d, kind, at, kind == NOTE_BLOCKER ? redact_text(p, text) : text);
 }
 
 static bool reveals_password(struct draft *d, struct position at, const char *option, const char *text)

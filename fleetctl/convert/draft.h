@@ -35,7 +35,8 @@ struct draft {
     const char *name;                           /* "shop-db" */
     struct name_set lines[DRAFT_SECTION_COUNT]; /* IN_OWN is [Container] or [Volume]. */
     struct name_map places;                     /* Such a line -> struct position: the key that it is from */
-    struct name_set note_names;                 /* draft_name_note() */
+    struct name_map accesses;   /* Such a line -> struct variable: its key or path (access.h) */
+    struct name_set note_names; /* draft_name_note() */
     /* Of a service: one that must be on the same machine, or NULL. Of a volume: its first user. */
     struct draft *peer;
 

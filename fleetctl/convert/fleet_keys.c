@@ -3,8 +3,12 @@
 
 #include "fleetctl/convert/fleet_keys.h"
 
+#include "fleetctl/convert/access.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/preview.h"
 #include "units/options.h"
+
+#define ACT_OUTSIDE "Exec* May* AddOn OverrideHostUnit ProxyRules RequiresProgram"
 
 void fleet_keys_check(struct draft *d)
 {
@@ -22,7 +26,7 @@ void fleet_keys_check(struct draft *d)
         else if (key->kind == NODE_MAP)
             project_fail(p, key->at, "%s of %s needs a value or a list, not a mapping", key->key,
                          d->node->key);
-        else if (matches_any(key->key, "Exec* May* AddOn OverrideHostUnit ProxyRules RequiresProgram"))
+        else if (matches_any(key->key, ACT_OUTSIDE))
             draft_note(d, NOTE_WARNING, key->at,
                        "%s acts outside of the container: keep that only if you trust the file", key->key);
     }
@@ -120,9 +124,11 @@ static void add_names(struct draft *d, struct node *key)
                    *name = project_text(p, "%.*s", (int)(end - start), start);
         const struct draft *other = find_service(p, name);
 
-        if (streq(key->key, "ServiceAlias"))
-            name = project_prefixed(p, name);
-        else if (other != NULL && streq(key->key, "WaitsFor"))
+        if (streq(key->key, "ServiceAlias") || (other == NULL && preview_owns_service(p, name))) {
+            draft_add(d, key->at, IN_FLEET, key->key, preview_rename(d, key->key, word));
+            continue;
+        }
+        if (other != NULL && streq(key->key, "WaitsFor"))
             name = other->name;
         else if (other != NULL)
             name = project_text(p, "%s%s%s", other->name,
@@ -145,7 +151,7 @@ static void add_values(struct draft *d, struct node *key)
             draft_note(d, NOTE_BLOCKER, item->at, "%s would show a password to every viewer: remove it",
                        key->key);
         else if (value[0] != '\0')
-            draft_add(d, item->at, IN_FLEET, key->key, value);
+            draft_add(d, item->at, IN_FLEET, key->key, preview_rename(d, key->key, value));
     }
 }
 
@@ -156,12 +162,17 @@ void fleet_keys_write(struct draft *d)
     if (announces)
         remove_lines(d, "OptionalPorts");
     NODE_FOREACH (key, node_child(d->node, "x-fleet")) {
+        size_t first;
+
         if (matches_any(key->key, "MachineOf Replicas") ||
             (streq(key->key, "Publish") && (!announces || d->is_offline)))
             continue;
         if (!matches_any(key->key, "Needs WaitsFor"))
             remove_lines(d, key->key);
+        first = name_set_count(&d->lines[IN_FLEET]);
         (matches_any(key->key, "Needs WaitsFor ServiceAlias Conflicts Replaces") ? add_names
                                                                                  : add_values)(d, key);
+        if (matches_any(key->key, ACT_OUTSIDE))
+            access_mark(d, IN_FLEET, first, key->at, key->key);
     }
 }

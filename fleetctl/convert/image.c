@@ -8,6 +8,7 @@
 
 #include "fleetctl/builds/recipe.h"
 #include "fleetctl/changes/local_files.h"
+#include "fleetctl/convert/access.h"
 #include "fleetctl/convert/build.h"
 #include "fleetctl/convert/commands.h"
 #include "fleetctl/convert/data.h"
@@ -90,8 +91,11 @@ static const char *read_dockerfile(struct project *p, const struct node *build)
         path = project_text(p, "%s/%s", project_locate(p, build->at, context[0] != '\0' ? context : "."),
                             path[0] != '\0' ? path : "Dockerfile");
     if (p->read(project_path(p, path), COMPOSE_FILE_MAX, &file) < 0 ||
-        !project_spend(p, build->at, file.content.size))
+        !project_spend(p, build->at, file.content.size)) {
+        if (file.forbidden != NULL)
+            project_check_inside(p, path, &file);
         return "";
+    }
     return project_keep(p, xstrdup(file.content.text ?: ""));
 }
 
@@ -394,6 +398,7 @@ const char *image_add(struct draft *d)
     const struct draft *builder = find_builder(d, image);
     const struct node *source =
         p->recipes != NULL && builder == NULL && !is_released(d) ? find_source(d, image) : NULL;
+    size_t first;
 
     if (image[0] == '\0' && build == NULL)
         project_fail(p, d->node->at, "the service %s has no image", d->node->key);
@@ -416,7 +421,10 @@ const char *image_add(struct draft *d)
         if (!names_registry(image))
             draft_note(d, NOTE_WARNING, d->node->at, "an image that is not in a registry " OPENS_MACHINE);
     }
+    first = name_set_count(&d->lines[IN_OWN]);
     draft_add_text(d, d->node->at, "Image", image);
+    if (builder == NULL && !names_registry(image))
+        access_mark(d, IN_OWN, first, d->node->at, "an image that is not in a registry");
     return image;
 }
 

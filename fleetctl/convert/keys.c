@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "base/times.h"
+#include "fleetctl/convert/access.h"
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
@@ -116,13 +117,16 @@ static void add_security_option(struct draft *d, struct node *item)
 static void add_network_mode(struct draft *d, struct node *item)
 {
     const char *mode = node_text(d->project, item);
+    const size_t first = name_set_count(&d->lines[IN_OWN]);
 
     d->has_other_network = streq(mode, "host") || streq(mode, "none");
     if (d->has_other_network)
         draft_add_text(d, item->at, "Network", mode);
-    if (streq(mode, "host"))
+    if (streq(mode, "host")) {
         draft_note(d, NOTE_WARNING, item->at, "network_mode " OPENS_MACHINE);
-    else if (strchr(mode, ':') != NULL)
+        access_mark(d, IN_OWN, first, item->at, "network_mode");
+    }
+    if (strchr(mode, ':') != NULL)
         draft_note(d, NOTE_BLOCKER, item->at,
                    "network_mode %s has no equivalent: put the containers into a .pod", mode);
 }
@@ -398,15 +402,21 @@ static void convert_keys(struct draft *d, const struct key *keys, size_t count)
         if (node != NULL && node->kind == NODE_MAP && key->separator == NULL && key->add != add_ulimit)
             project_fail(d->project, node->at, "%s cannot be a mapping", key->path);
         NODE_FOREACH (item, node) {
+            const size_t first = name_set_count(&d->lines[IN_OWN]);
+            const bool opens_machine =
+                key->harmless != NULL &&
+                (key->separator != NULL || !is_harmless(item->text ?: "", key->harmless));
+
             if (d->project->error != NULL)
                 return;
-            if (key->harmless != NULL &&
-                (key->separator != NULL || !is_harmless(item->text ?: "", key->harmless)))
+            if (opens_machine)
                 draft_note(d, NOTE_WARNING, item->at, "%s " OPENS_MACHINE, key->path);
             if (key->add != NULL)
                 key->add(d, item);
             else
                 convert_item(d, key, node, item);
+            if (opens_machine)
+                access_mark(d, IN_OWN, first, item->at, key->path);
         }
     }
 }

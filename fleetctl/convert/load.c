@@ -10,6 +10,7 @@
 
 #include "base/directory.h"
 #include "base/file.h"
+#include "fleetctl/files/confinement.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/program.h"
 
@@ -40,6 +41,9 @@ static int read_path(const char *path, size_t size_max, struct project_file *ret
     if (stat(path, &st) < 0)
         return -errno;
     ret->real_path = realpath(path, NULL);
+    ret->forbidden = confinement_refusal(ret->real_path ?: "");
+    if (ret->forbidden != NULL)
+        return -EPERM;
     ret->mode = st.st_mode & 0777;
     ret->uid = st.st_uid;
     ret->gid = st.st_gid;

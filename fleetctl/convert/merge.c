@@ -83,6 +83,7 @@ static void inherit(struct project *p, struct node *map, const struct node *base
             !matches_any(own->key, "command entrypoint test")) {
             own->kind = from->kind;
             own->text = from->text;
+            own->variable = from->variable;
             own->at = from->at;
         }
         if (matches_any(own->key, MERGED_AS_MAPS)) {

@@ -140,6 +140,8 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
     const char *why = NULL;
 
     p->copied_size += read.content.size;
+    if (is_top || read.forbidden != NULL)
+        project_check_inside(p, m->source, &read);
     if (r == -EFBIG || name_map_count(&p->files) >= MANIFEST_ENTRIES_MAX ||
         manifest_check_path(to, NULL) < 0 || !project_spend(p, m->at, strlen(to) + strlen(m->target)))
         return project_text(p, "%s exceeds the limits of %zu MiB, %u files or a path: use a named volume",
@@ -147,8 +149,6 @@ static const char *copy(struct draft *d, const struct mount *m, const char *to, 
     if (r < 0 || (read.is_link && !is_top))
         return project_text(p, "%s cannot be read (%s): put a file there", m->source,
                             r < 0 ? strerror(-r) : "it is a link");
-    if (is_top)
-        project_check_inside(p, m->source, &read);
     if (read.content.size > 0 && read.content.size <= SCANNED_MAX)
         defaults_read_text(d, m->at, m->source, read.content.text);
     if (is_secret_file(p, m->source, &read.content) ||

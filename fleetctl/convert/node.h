@@ -15,6 +15,7 @@ struct node {
     const char *text;            /* Of a scalar. */
     const char *given, *lacking; /* Its variables that are no secrets, with and without a value; each behind a
                                     blank, or NULL. */
+    const char *variable;        /* The first one in the text as it was written; NULL: it has none. */
     struct position at;
     bool is_plain; /* A scalar without quotes or a tag, which may be a number or boolean. */
     bool replaces; /* It has the tag !override or !reset, and inherits nothing. */

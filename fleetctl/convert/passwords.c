@@ -186,6 +186,14 @@ static size_t size_by_context(const char *text, const char *c)
     return is_reference ? 0 : size_in_url(text, c) ?: size_behind_name(text, c) ?: size_behind_client(text, c) ?: size_behind_keyword(text, c);
 }
 
+bool password_is_in_text(const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++)
+        if (size_by_context(text, c) > 0)
+            return true;
+    return false;
+}
+
 size_t password_at(struct project *p, const char *text, const char *c)
 {
     size_t size = size_by_context(text, c);

@@ -17,6 +17,9 @@ void passwords_except(struct project *p, const char *text);
 /* The size of the password that begins at 'c' within 'text'; 0: there is none. */
 size_t password_at(struct project *p, const char *text, const char *c);
 
+/* Whether the text alone shows that it has a password, as in a URL or behind a name. */
+bool password_is_in_text(const char *text);
+
 /* The text with "***" for each password. */
 const char *passwords_mask(struct project *p, const char *text);
 

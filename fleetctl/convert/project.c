@@ -92,8 +92,11 @@ const char *project_locate(struct project *p, struct position at, const char *pa
 
 void project_check_inside(struct project *p, const char *path, const struct project_file *file)
 {
-    if (file->real_path != NULL &&
-        !str_has_prefix(project_text(p, "%s/", file->real_path), project_text(p, "%s/", p->real_directory)))
+    if (file->forbidden != NULL)
+        project_fail(p, (struct position){p->file_name, 0}, "%s is not read, because %s", path,
+                     file->forbidden);
+    else if (file->real_path != NULL && !str_has_prefix(project_text(p, "%s/", file->real_path),
+                                                        project_text(p, "%s/", p->real_directory)))
         name_set_add(&p->warnings,
                      project_text(p,
                                   "%s is outside of the project (%s): check that the application may have it",
@@ -155,9 +158,11 @@ void project_fail(struct project *p, struct position at, const char *format, ...
     va_list ap;
 
     va_start(ap, format);
-    if (p->error == NULL)
+    if (p->error == NULL) {
         p->error = project_text(p, "%s: %s", project_where(p, at),
                                 project_keep(p, notation_vformat(p->notation, format, ap)));
+        p->error_at = at;
+    }
     va_end(ap);
 }
 
@@ -175,10 +180,10 @@ bool project_read(struct project *p, const char *path, bool is_required, struct 
     const struct position at = {path, 0};
     const int r = p->read(project_path(p, path), COMPOSE_FILE_MAX, ret) ?: ret->is_directory ? -EISDIR : 0;
 
+    project_check_inside(p, path, ret);
     if (r == -EFBIG)
         project_fail(p, at, "the file is larger than the limit of %zu MiB", COMPOSE_FILE_MAX >> 20);
     else if (r < 0 && (is_required || (r != -ENOENT && r != -EISDIR)))
         project_fail(p, at, "cannot read the file: %s", strerror(-r));
-    project_check_inside(p, path, ret);
     return r == 0 && project_spend(p, at, ret->content.size);
 }

@@ -15,6 +15,7 @@
 #include "base/str.h"
 #include "units/file.h"
 #include "units/notation.h"
+#include "units/prefix/names.h"
 
 #define COMPOSE_FILE_MAX     ((size_t)1 << 20) /* Bytes of a Compose or environment file. */
 #define COMPOSE_EXPANDED_MAX ((size_t)8 << 20) /* Bytes of them all, with aliases and variables expanded. */
@@ -41,6 +42,7 @@ struct project_file {
     struct strbuf content;
     struct strlist entries; /* Of a directory, sorted. */
     char *real_path;        /* Absolute, and without links; NULL: it is unknown. */
+    const char *forbidden;  /* Why this command may not read it, with a remedy; NULL: it may. */
     bool is_directory, is_link;
     bool is_remote; /* It is on a network share, or on another file system of FUSE. */
     mode_t mode;    /* Only the permissions. */
@@ -112,6 +114,7 @@ struct project {
 
     /* The results. */
     const char *error;
+    struct position error_at;
     struct name_set remarks; /* What is left out, and needs nothing from the user. */
     struct name_set warnings;
     struct name_set omissions;       /* The remarks and warnings about a key or file without effect. */
@@ -151,7 +154,9 @@ struct project {
     struct name_map volumes;    /* Name or path in the Compose file -> struct draft */
     struct name_set names;      /* The results of project_name(), with their kinds. */
     struct name_map placeholders;
-    struct name_map noted_lines; /* Kind, place and text of a note -> struct noted_line */
+    struct name_map secret_words;      /* redact.c */
+    struct prefix_names preview_names; /* preview.c */
+    struct name_map noted_lines;       /* Kind, place and text of a note -> struct noted_line */
     struct strlist texts;
     size_t expanded_size, copied_size;
 };
@@ -184,7 +189,8 @@ const char *project_real_path(struct project *p, const char *path);
 /* A path that the file of 'at' names, as the first Compose file would name it. */
 const char *project_locate(struct project *p, struct position at, const char *path);
 
-/* Warns of a file outside of the project: a stranger's Compose file may name the user's private files. */
+/* Warns of a file outside of the project: a stranger's Compose file may name the user's private files. A
+ * forbidden one is an error. */
 void project_check_inside(struct project *p, const char *path, const struct project_file *file);
 
 /* The text without this prefix and this suffix, if it has them. */

@@ -7,6 +7,8 @@
 
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/placeholders.h"
+#include "fleetctl/convert/redact.h"
+#include "fleetctl/files/confinement.h"
 
 #define BLANKS " \t"
 
@@ -31,6 +33,11 @@ const char *variable_get(struct project *p, const char *name)
         return p->real_directory;
     for (char **entry = p->environment; *entry != NULL; entry++)
         if (str_has_prefix(*entry, name) && (*entry)[strlen(name)] == '=') {
+            if (str_has_prefix(name, OWN_VARIABLES_PREFIX)) {
+                if (variable == NULL)
+                    project_fail(p, (struct position){p->file_name, 0}, "%s " OWN_VARIABLE_REFUSAL, name);
+                break;
+            }
             if (!matches_any(name, "HOME PWD") && name[0] > '9' &&
                 name[strspn(name, WORD_CHARACTERS)] == '\0')
                 name_set_add(&p->shell_variables, name);
@@ -105,6 +112,10 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
         return "$";
     }
     own = value = variable_get(p, name) ?: local != NULL ? local->value : NULL;
+    if (counts && own != NULL)
+        redact_learn(p, e->at, name, own);
+    if (counts && e->node != NULL && e->node->variable == NULL)
+        e->node->variable = project_text(p, "%s", name);
     e->next = start + strlen(name);
     is_switch = has_braces && e->next[*e->next == ':'] == '+';
     if (has_braces)

@@ -16,6 +16,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/hex.h"
+#include "fleetctl/files/confinement.h"
 #include "fleetctl/files/overlay.h"
 #include "units/files/named_paths.h"
 
@@ -245,6 +246,8 @@ static int resolve(const struct local_tree *tree, const char *path, char **ret, 
         return err_set(err, -EINVAL,
                        "a link leads out of the unit's directory, to %s; copy the file into the directory",
                        real);
+    if (confinement_refusal(real) != NULL)
+        return err_set(err, -EINVAL, "%s", confinement_refusal(real));
     *ret = TAKE_PTR(real);
     return 0;
 }

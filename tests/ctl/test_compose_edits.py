@@ -312,7 +312,7 @@ def test_compose_notes_appear_when_they_are_new(b: Bench) -> None:
 
     def notes(responses: Mapping[str, Json], text: str, *words: str) -> list[str]:
         edit(b, responses, text)
-        err = b.expect([*(words or ("apply", "--no-block")), "shop/compose.yaml"], 0, None, None)[2]
+        err = b.expect([*(words or ("apply", "--no-block")), "--force", "shop/compose.yaml"], 0, None, None)[2]
         return [note for note in (profile, path, omitted, "2 earlier warnings still hold") if note in err]
 
     def store(responses: Mapping[str, Json]) -> dict[str, Json]:

@@ -30,6 +30,7 @@ import test_application_status
 import test_applications
 import test_apply_json
 import test_as
+import test_branches
 import test_builds
 import test_completions
 import test_compose_apply
@@ -1477,7 +1478,7 @@ def main() -> int:
                test_access, test_addon_scripts, test_addons, test_issuer, test_applications, test_apply_json, test_as,
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
-               test_builds, test_progress, test_compose_env_files,
+               test_branches, test_builds, test_progress, test_compose_env_files,
                test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
                test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions,
                test_compose_apply, test_compose_edits, test_compose_messages, test_convert_running, test_laptop, test_restore_plan,

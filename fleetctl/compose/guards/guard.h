@@ -62,6 +62,10 @@ void guard_inputs(struct guard *g);
 void guard_protections(struct guard *g);
 void guard_placement(struct guard *g);
 
+/* access.c: what a service gains. */
+void guard_access(struct guard *g);
+void guard_restriction(struct guard *g);
+
 /* mounts.c: whether a service finds its data as before. */
 void guard_mounts(struct guard *g);
 void guard_volume_files(struct guard *g);
@@ -76,4 +80,5 @@ void guard_left_data(struct guard *g);
 /* secrets.c */
 void guard_missing_secrets(struct guard *g);
 void guard_changed_secrets(struct guard *g);
+void guard_copy_secrets(struct guard *g);
 void guard_lost_secrets(struct guard *g);

@@ -27,6 +27,9 @@ static const struct {
     {"proxy-ports", GUARDS_OF_UNITS, guard_proxy_ports},
     {"changed-secrets", GUARDS_OF_UNITS, guard_changed_secrets},
     {"lost-secrets", GUARDS_OF_UNITS, guard_lost_secrets},
+    {"copy-secrets", GUARDS_OF_UNITS, guard_copy_secrets},
+    {"access", GUARDS_OF_UNITS, guard_access},
+    {"restriction", GUARDS_OF_UNITS, guard_restriction},
 };
 
 void guards_judge(const struct edit *edit, enum guards_phase phase, struct findings *ret)

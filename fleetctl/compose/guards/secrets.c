@@ -147,6 +147,21 @@ void guard_changed_secrets(struct guard *g)
     }
 }
 
+void guard_copy_secrets(struct guard *g)
+{
+    NAME_MAP_FOREACH (struct compose_unit, new, &g->edit->after) {
+        const char *names = project_keep(g->texts, strlist_join(&new->shared, ", "));
+
+        if (new->shared.count > 0)
+            guard_add(
+                g, (struct finding){
+                       .severity = SEVERITY_WARNING,
+                       .unit = new->name,
+                       .what = guard_text(g, "the preview has the original's value for %s", names),
+                       .remedy = "if it must not use the same databases and accounts, give it other values"});
+    }
+}
+
 /* ---- secrets that a service loses ---- */
 
 /* Whether the unit gets the value of the old credential from the one that 'present' names. */

@@ -43,7 +43,7 @@ static bool serves_name(const struct publish_rules *rules, const char *name)
 static bool has_url(const struct publish_rules *rules, const struct published_url *wanted)
 {
     for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++)
-        if (streq(url->name, wanted->name) && streq(url->path, wanted->path))
+        if (published_urls_have_same_place(url, wanted))
             return true;
     return false;
 }

@@ -328,6 +328,23 @@ def rename_in_compose(judge: Judge, name: str) -> None:
     judge.site.write(path, text)
 
 
+@act(seeds="2")
+def preview(judge: Judge) -> None:
+    """A branch forgets to give its URL another name. Then its preview comes and goes."""
+    text = (judge.site.files / "notes/compose.yaml").read_text()
+    text = re.sub(r" *(Mirror|Failover)\w+: .*\n", "", text).replace("build: .", f"image: {judge.site.registry.address}/shop:1")
+    apply = "fleetctl apply --as=pr-1 --prune notes/branch.yaml"
+    judge.site.write("notes/branch.yaml", text.replace("https://notes.test", "https://notes.test/health"))
+    command = judge.run(apply, may_fail=True)
+    judge.require(2, command.status == 1 and "visitors of notes-web" in command.output, "a preview takes a path of the site")
+
+    judge.site.write("notes/branch.yaml", text.replace("https://notes.test", "http://pr-1.test"))
+    judge.require(2, "Published http://pr-1.test" in judge.run(apply).output, "the preview is not published")
+    require_version(judge, "notes")
+    judge.run("fleetctl destroy --purge pr-1/; rm notes/branch.yaml")
+    require_version(judge, "notes")
+
+
 # Passwords, certificates and alerts.
 
 def require_notes_variables(judge: Judge, text: str, occasion: str) -> None:

@@ -61,13 +61,16 @@
 #define CLAIMED       "claims --force -: the project shop was applied from *"
 #define TWIN          "twins --force -: * runs as the project shop, and store starts*write \"name: shop\"*"
 #define GETS          "left-data --force *: it gets the data that the destroyed shop-db.service has left in "
+#define GAINS(by)     "access --force *: it gains access to its machine by " by ": *--force*"
+#define ASKS(by)      "access question *: it gets access to its machine by " by
+#define UNRESTRICTED  "restriction --force *: it loses its restriction*"
 #define PUBLISH(port) "x-fleet: {Publish: \"https://example.com " port "\"}"
 #define NO_VALUE      "changed-secrets remark -: Credential * keeps the cluster's value*"
 
 static const struct row {
     const char *name, *after;
     /* A pattern for each finding, in order, with "|" between them. A finding is "GUARD OPTIONS UNIT: WHAT:
-     * REMEDY". OPTIONS overrule it; or else they are "error", "warning" or "remark". */
+     * REMEDY". OPTIONS overrule it; or else they are "error", "question", "warning" or "remark". */
     const char *expected;
     const char *before;               /* NULL: SHOP(BOTH). */
     const char *env, *env_before;     /* The text of .env; NULL: it has DB_PASSWORD. */
@@ -76,6 +79,7 @@ static const struct row {
     const char *url, *path, *as; /* The second command has another repository or file, or is a preview. */
     bool is_destroyed;           /* The units are gone, and their data is left. */
     bool is_forced;
+    bool is_dry_run;
     enum edit_proxies proxies;
     bool is_converted;  /* The stored units have no record of a Compose file. */
     bool is_plain_unit; /* The stored db is no container. */
@@ -232,21 +236,21 @@ static const struct row {
     {.name = "read-only", MOUNTS("'data:/data:ro', logs:/logs"), MOVED},
     {.name = "an anonymous volume", MOUNTS("/data, logs:/logs"), MOVED},
     {.name = "a directory of the project", MOUNTS("./rows:/data, logs:/logs"), MOVED},
-    {.name = "a directory of the host", MOUNTS("/srv/x:/data, logs:/logs"), MOVED},
+    {.name = "a directory of the host", MOUNTS("/srv/x:/data, logs:/logs"), MOVED "|" GAINS("/srv/x")},
     {.name = "a tmpfs", MOUNTS("{type: tmpfs, target: /data}, logs:/logs"), MOVED},
     {.name = "two volumes swapped",
      MOUNTS("logs:/data, data:/logs"),
      MOVED "|mounts --force *name: systemd-shop-logs*"},
     {.name = "another directory of the host",
      WEB("volumes: [/srv/b:/data]"),
-     "mounts --force *is in /srv/a*restore that mount*",
+     "mounts --force *is in /srv/a*restore that mount*|" GAINS("/srv/b"),
      .before = WEB("volumes: [/srv/a:/data]")},
     {.name = "a tmpfs over the data",
      DB("tmpfs: /data/pg"),
      "mounts --force *the new mount at /data/pg hides a part*"},
     {.name = "a read-only mount over the data",
      MOUNTS(DATA ", logs:/logs, '/srv:/data/pg:ro'"),
-     "mounts --force *hides a part*"},
+     "mounts --force *hides a part*|" GAINS("/srv")},
     {.name = "another PGDATA",
      ENV(PASSWORD ", PGDATA: /data/18"),
      "mounts --force *no longer name /data/pg*|*new data directory /data/18*"},
@@ -312,7 +316,7 @@ static const struct row {
      "writers --force shop-web.service: *has the data of db*"},
     {.name = "a second writer by the volume's path",
      WEB("volumes: ['/var/lib//containers/./storage/volumes/systemd-shop-data/_data:/a']"),
-     "writers --force *has the data of db*"},
+     "writers --force *has the data of db*|" GAINS("/var/lib/*")},
     {.name = "replicas with data",
      DB("scale: 2, x-fleet: {}"),
      "orphans*|protections*|writers --force *its replicas write*shop-data*|writers --force *its replicas "
@@ -327,7 +331,7 @@ static const struct row {
      .is_destroyed = true},
     {.name = "another service on left data",
      SHOP("web: {<<: *web, volumes: [/srv/a/part:/srv]}"),
-     GETS "/srv/a/part*",
+     GETS "/srv/a/part*|" ASKS("/srv/a/part"),
      .before = MOUNTS("/srv/a:/data"),
      .is_destroyed = true},
     {.name = "a return without the data",
@@ -480,6 +484,101 @@ static const struct row {
      .before = WEB("ports: ['81:80']"),
      .as = "pr-1"},
 
+    {.name = "a preview with the original's secrets",
+     SHOP(BOTH),
+     "copy-secrets warning pr-1-shop-db.service: *value for PASSWORD: *|copy-secrets warning *value for URL: "
+     "*",
+     .as = "pr-1",
+     .is_dry_run = true},
+    {.name = "a preview with its own secrets",
+     SHOP(BOTH),
+     "",
+     .env = "DB_PASSWORD=s3cret-two",
+     .as = "pr-1",
+     .is_dry_run = true},
+    {.name = "a new service of a preview with the original's secret",
+     SHOP("migrate: *web"),
+     "copy-secrets warning pr-1-shop-migrate.service: *value for URL: *",
+     .as = "pr-1",
+     .is_dry_run = true},
+
+    /* ---- access to the machine ---- */
+    {.name = "a directory of the machine", WEB("volumes: ['/root/job:/h:ro']"), GAINS("/root/job")},
+    {.name = "a device", WEB("devices: [/dev/kvm]"), GAINS("devices")},
+    {.name = "several keys",
+     WEB("privileged: true, pid: host, cap_add: [SYS_ADMIN, NET_ADMIN], security_opt: "
+         "['apparmor:unconfined']"),
+     GAINS("cap_add, security_opt, privileged, pid")},
+    {.name = "a further capability",
+     WEB("cap_add: [NET_ADMIN, SYS_ADMIN]"),
+     GAINS("cap_add"),
+     .before = WEB("cap_add: [NET_ADMIN]")},
+    {.name = "a command on the machine", WEB("x-fleet: {ExecPrepare: +/bin/true}"), GAINS("ExecPrepare")},
+    {.name = "a shared mount", WEB("volumes: ['other:/o:rshared']"), GAINS("the mount option rshared")},
+    {.name = "a volume that is a disk",
+     PROJECT("shop", "db: *db, web: {<<: *web, volumes: [other:/o]}",
+             "data: {}, other: {driver_opts: {type: ext4, device: /dev/sda1}}"),
+     GAINS("the driver_opts of other")},
+    {.name = "a volume that is a directory",
+     PROJECT("shop", "db: *db, web: {<<: *web, volumes: [other:/o]}",
+             "data: {}, other: {driver_opts: {type: none, o: bind, device: /etc}}"),
+     GAINS("/etc")},
+    {.name = "a mount becomes writable",
+     WEB("volumes: ['/lib/modules:/m']"),
+     GAINS("/lib/modules"),
+     .before = WEB("volumes: ['/lib/modules:/m:ro']")},
+    {.name = "a wider mount",
+     WEB("volumes: ['/srv:/a:ro']"),
+     GAINS("/srv"),
+     .before = WEB("volumes: ['/srv/a:/a:ro']")},
+    {.name = "a mount that leaves the old one",
+     WEB("volumes: ['/srv/a/b/../../c:/a:ro']"),
+     GAINS("/srv/a/b/../../c"),
+     .before = WEB("volumes: ['/srv/a:/a:ro']")},
+    {.name = "a new name and a new access", PG("privileged: true"), RENAMED "|" GAINS("privileged")},
+    {.name = "a new name and the old access",
+     PG("privileged: true"),
+     RENAMED,
+     .before = DB("privileged: true")},
+    {.name = "a new service with an access",
+     SHOP(BOTH ", agent: {image: agent, pid: host, volumes: ['/:/host:ro']}"),
+     ASKS("/, pid")},
+    {.name = "a preview with an access",
+     WEB("pid: host"),
+     ASKS("pid"),
+     .before = WEB("pid: host"),
+     .as = "pr-1"},
+    {.name = "another image with the old access",
+     WEB("image: web:2, privileged: true, volumes: ['/srv/a:/a:ro'], x-fleet: {ExecPrepare: +/bin/true}"),
+     "",
+     .before = WEB("privileged: true, volumes: ['/srv/a:/a:ro'], x-fleet: {ExecPrepare: +/bin/true}")},
+    {.name = "a narrower mount at another path",
+     WEB("volumes: ['/srv/a/b:/b:ro,z']"),
+     "",
+     .before = WEB("volumes: ['/srv/a/:/a:ro']")},
+    {.name = "harmless keys",
+     WEB("cap_add: [CHOWN], privileged: false, volumes: ['/etc/localtime:/etc/localtime', "
+         "'/etc/ssl/certs:/certs:ro'], security_opt: [no-new-privileges], ipc: private"),
+     ""},
+    {.name = "an access goes", SHOP(BOTH), "", .before = WEB("privileged: true")},
+
+    /* ---- the restriction ---- */
+    {.name = "no restriction", WEB("x-fleet: {RestrictServices: no}"), UNRESTRICTED},
+    {.name = "a name of the host", WEB("extra_hosts: ['host.docker.internal:host-gateway']"), UNRESTRICTED},
+    {.name = "the host's network", WEB("network_mode: host"), GAINS("network_mode") "|" UNRESTRICTED},
+    {.name = "from no network to an unrestricted one",
+     WEB("x-fleet: {RestrictServices: no}"),
+     UNRESTRICTED,
+     .before = WEB("network_mode: none")},
+    {.name = "no network", WEB("network_mode: none"), ""},
+    {.name = "a dependency without a port",
+     SHOP("db: *db, web: {<<: *web, depends_on: [worker]}, worker: {image: worker}"),
+     ""},
+    {.name = "a service that had no restriction",
+     WEB("user: www, x-fleet: {RestrictServices: no}"),
+     "",
+     .before = WEB("x-fleet: {RestrictServices: no}")},
+
     /* ---- the proxies' ports ---- */
     {.name = "port 80 without proxies", WEB("ports: ['80:8080', '443:8443']"), ""},
     {.name = "port 80 beside the proxies",
@@ -586,7 +685,7 @@ static bool survey(struct command *command, const struct compose_cluster *cluste
 {
     const char *const paths[] = {path, "more.yaml"};
     const struct strlist args = {.items = (char **)paths, .count = has_more ? 2 : 1};
-    struct apply_source *source = compose_source_new(&command->ctl, cluster, true);
+    struct apply_source *source = compose_source_new(&command->ctl, cluster, !command->ctl.options.dry_run);
 
     command->compose = compose_of(source);
     if (apply_request_read(&command->request, source, &args) != CTL_EXIT_DONE) {
@@ -742,8 +841,10 @@ static const struct compose_cluster cluster = {
 
 static char *describe(const struct finding *finding)
 {
-    static const char *const severities[] = {
-        [SEVERITY_REMARK] = " remark", [SEVERITY_WARNING] = " warning", [SEVERITY_ERROR] = " error"};
+    static const char *const severities[] = {[SEVERITY_REMARK] = " remark",
+                                             [SEVERITY_WARNING] = " warning",
+                                             [SEVERITY_QUESTION] = " question",
+                                             [SEVERITY_ERROR] = " error"};
     const unsigned by = finding->overruled_by;
 
     return xasprintf(
@@ -781,6 +882,7 @@ static void judge(const struct row *row, struct findings *ret)
     applied = &first;
 
     write_checkout(row->url ?: "acme/shop", path, row->after, row->env, row->more);
+    second.ctl.options.dry_run = row->is_dry_run;
     second.ctl.options.as = xstrdup(row->as);
     is_complete = survey(&second, &cluster, path, row->more != NULL);
     if (row->image != NULL)
