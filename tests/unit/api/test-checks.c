@@ -479,6 +479,7 @@ static void try_branch(struct world *world, const struct branch *branch)
 
     add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
     set_setting(world, "service_network", "10.96.0.0/16");
+    world->host_response = "{}"; /* No other program has a TCP port. */
     set_credential(world, "key", "v");
     set_credential(world, "pr-1-equal", "v");
     set_credential(world, "pr-1-other", "w");
