@@ -39,6 +39,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/private_values.c fleetctl/compose/private_values.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
 	fleetctl/compose/reach.c fleetctl/compose/reach.h \
+	fleetctl/compose/removals.c fleetctl/compose/removals.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \
 	fleetctl/compose/survey.c fleetctl/compose/survey.h \
@@ -77,9 +78,11 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/project.c fleetctl/convert/project.h \
 	fleetctl/convert/proxy.c fleetctl/convert/proxy.h \
 	fleetctl/convert/redact.c fleetctl/convert/redact.h \
+	fleetctl/convert/replicas.c fleetctl/convert/replicas.h \
 	fleetctl/convert/restriction.c fleetctl/convert/restriction.h \
 	fleetctl/convert/route.c fleetctl/convert/route.h \
 	fleetctl/convert/routes.c fleetctl/convert/routes.h \
+	fleetctl/convert/schedule.c fleetctl/convert/schedule.h \
 	fleetctl/convert/secrets.c fleetctl/convert/secrets.h \
 	fleetctl/convert/traefik.c fleetctl/convert/traefik.h \
 	fleetctl/convert/variables.c fleetctl/convert/variables.h \

@@ -113,6 +113,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/served_ports.c raftstore/registry/served_ports.h \
 	raftstore/registry/shared_ports.c raftstore/registry/shared_ports.h \
 	raftstore/registry/sites.c raftstore/registry/sites.h \
+	raftstore/registry/successors.c raftstore/registry/successors.h \
 	raftstore/registry/surplus.c raftstore/registry/surplus.h \
 	raftstore/registry/ties.c raftstore/registry/ties.h \
 	raftstore/registry/timer_instances.c raftstore/registry/timer_instances.h \

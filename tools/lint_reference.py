@@ -63,9 +63,10 @@ def unit_options() -> list[str]:
 
 
 def fleet_keys() -> list[str]:
-    """x-fleet takes each option of [X-Fleet]."""
+    """x-fleet takes each option of [X-Fleet], and the times of a timer."""
     page = "docs/reference/compose.md"
-    return differences(page, entries(section(read(page), "x-fleet"), "###", OPTION), UNIT_OPTIONS, unit_options())
+    keys = [*unit_options(), "OnCalendar"]
+    return differences(page, entries(section(read(page), "x-fleet"), "###", OPTION), UNIT_OPTIONS, keys)
 
 
 def manual_of_units() -> list[str]:

@@ -56,6 +56,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
 	units/quadlet/plain_run.c \
 	units/quadlet/ports.c units/quadlet/ports.h \
+	units/quadlet/overlap.c units/quadlet/overlap.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/reach.c units/quadlet/reach.h \
 	units/quadlet/release.c units/quadlet/release.h \

@@ -159,6 +159,7 @@ components:
         restarts: {$ref: Count}
         hosts: {$ref: Strings, description: "Up to ten host names."}
         hostCount: {$ref: Count}
+        onCalendar: {$ref: Strings, description: "The times of its timer."}
         problem: {type: string, enum: [error, warning], description: "The worst severity among the problems of its units."}
         image: {type: string}
         built: {type: boolean, description: "The image comes with the unit, instead of from a registry."}

@@ -142,8 +142,10 @@ paths:
                     name: {type: string}
                     cause:
                       type: string
-                      enum: [job, added, removed, gone, back]
-                      description: "A unit that is gone has left the application since. One that is back needs no rollback any more."
+                      enum: [job, form, added, removed, gone, back]
+                      description: >-
+                        With form, a Compose service has changed between one container and replicas, or has got or lost its schedule.
+                        A unit that is gone has left the application since. One that is back needs no rollback any more.
                     text: {type: string, description: "A sentence for people."}
               warnings: {$ref: Strings}
         400: {$ref: Failure, description: "There is no such release, or an earlier unit file is refused."}

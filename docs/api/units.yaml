@@ -470,6 +470,11 @@ components:
             and has a timer that starts it, unless it is a running daemon; this stops no run. The update of a running unit is refused
             (400) if the new MachineID= and MachineMetadata= match no registered machine while the current ones do, or if an
             instance would fit on no machine because of a larger reservation or stricter placement rules.
+        handOver:
+          type: boolean
+          description: >-
+            With destroy, for a Compose service that the request applies in its other form, as NAME@.service for NAME.service or the
+            reverse. If the two can run side by side, the unit is destroyed when the other one is healthy. Versions before 3.3.0 ignore it.
         expectedData:
           $ref: Strings
           description: >-
@@ -495,6 +500,7 @@ components:
           description: For example about a Needs= that no unit provides, or a global unit whose announced port is taken on a machine.
         lacksServiceNetwork: {type: boolean, description: "The unit is a container with Needs= and no Network=, and the cluster has no service network."}
         missesData: {type: boolean, description: "A machine has data of a name that the sticky unit uses, and the unit may start elsewhere. A warning names the machine."}
+        handsOver: {type: boolean, description: "With handOver: the unit is not destroyed yet, and runs until its other form is healthy."}
         absentData: {$ref: Strings, description: "The names in expectedData that no home has, and of which no machine that responds has data."}
         taken: {type: boolean, description: "The request takes the unit from another application. A warning names both."}
         directory: {type: string, description: "With apply and without folder, if the unit changes: the directory of its application."}

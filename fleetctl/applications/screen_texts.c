@@ -260,18 +260,29 @@ static char *hosts_text(const json_t *service)
     return text.text ?: xstrdup("-");
 }
 
-/* Why it does not run, or else what it runs. */
-static const char *detail_of(const json_t *service)
+static const char *image_of(const json_t *service)
 {
     static const char *const implied[] = {"docker.io/library/", "docker.io/"};
-    const char *image = ctl_api_text(service, "image"), *reason = ctl_api_text(service, "reason");
+    const char *image = ctl_api_text(service, "image");
 
-    if (reason[0] != '\0')
-        return reason;
     for (size_t i = 0; i < ARRAY_SIZE(implied); i++)
         if (str_has_prefix(image, implied[i]))
             return image + strlen(implied[i]);
     return ctl_api_flag(service, "built") ? "built image" : image;
+}
+
+/* Why it does not run, or else when and what it runs. */
+static char *detail_of(const json_t *service)
+{
+    const char *reason = ctl_api_text(service, "reason"), *image = image_of(service);
+    struct strbuf text = {0};
+
+    if (reason[0] != '\0')
+        return xstrdup(reason);
+    JSON_FOREACH (time, json_object_get(service, "onCalendar"))
+        strbuf_addf(&text, "%s%s", text.size > 0 ? " and " : "", json_string_value(time) ?: "");
+    strbuf_addf(&text, "%s%s", text.size > 0 && image[0] != '\0' ? "; " : "", image);
+    return strbuf_take(&text);
 }
 
 void screen_add_service_cells(const json_t *status, struct strlist *cells)
@@ -289,6 +300,6 @@ void screen_add_service_cells(const json_t *status, struct strlist *cells)
                                 ? xasprintf("%" PRIu64 "/%" PRIu64, ctl_api_count(service, "active"), wanted)
                                 : xstrdup("-"));
         strlist_take(cells, hosts_text(service));
-        strlist_add(cells, detail_of(service));
+        strlist_take(cells, detail_of(service));
     }
 }

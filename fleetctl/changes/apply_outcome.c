@@ -193,7 +193,7 @@ int apply_outcome_sort(struct goals *goals, const struct apply_files *files, con
                    *state = ctl_api_text(unit, "desiredState");
 
         if (ctl_api_flag(unit, "destroyed")) {
-            goals_add(goals, GOAL_DESTROYED, name);
+            goals_add(goals, ctl_api_flag(unit, "handsOver") ? GOAL_SUCCEEDED : GOAL_DESTROYED, name);
             continue;
         }
         summaries_add(&goals->summaries, ctl_api_text(unit, "application"),

@@ -325,7 +325,10 @@ static int try_first(struct apply_request *request, struct ctl *ctl, bool warns,
         return refusal;
     JSON_FOREACH (unit, replies)
         if (ctl_api_flag(unit, "destroyed")) {
-            print_line("Pruning unit %s: %s", ctl_api_text(unit, "name"), type->why_pruned);
+            const char *name = ctl_api_text(unit, "name");
+
+            if (!ctl_api_flag(unit, "handsOver"))
+                print_line("Pruning unit %s: %s", name, type->why_pruned(request->source, name));
             json_array_append(pruned, unit);
         }
     fflush(stdout);
@@ -485,7 +488,9 @@ void apply_request_print_effect(const json_t *unit)
         print_line("Unit %s would be restarted", name);
     if (ctl_api_flag(unit, "runsAgain"))
         print_line("Unit %s would run again", name);
-    if (ctl_api_flag(unit, "destroyed"))
+    if (ctl_api_flag(unit, "handsOver"))
+        print_line("Unit %s would be destroyed when the new containers of its service are healthy", name);
+    else if (ctl_api_flag(unit, "destroyed"))
         print_line("Unit %s would be destroyed: its file was removed", name);
 }
 

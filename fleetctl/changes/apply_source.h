@@ -17,7 +17,6 @@ struct apply_source_type {
     /* No script of an earlier version uses it. So a script is refused like a person, each change gets a dry
      * run first, and its URLs must serve. */
     bool is_strict;
-    const char *why_pruned; /* Of a unit: "its file is ...". */
 
     /* ---- places ---- */
 
@@ -32,6 +31,9 @@ struct apply_source_type {
     /* The place for a text that knows a unit only by its name in the cluster, as those of the leader do. The
      * arguments are as in struct finding. Borrowed. NULL: that name is the best place. */
     const char *(*cite)(struct apply_source *source, const char *unit, const char *option, const char *value);
+
+    /* Why the request destroys a stored unit: "its file is ...". Borrowed. */
+    const char *(*why_pruned)(struct apply_source *source, const char *unit);
 
     /* ---- stages ---- */
 

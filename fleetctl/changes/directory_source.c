@@ -68,6 +68,11 @@ static bool print_plan(struct apply_source *source)
     return false;
 }
 
+static const char *why_pruned(struct apply_source *source, const char *unit)
+{
+    return "its file is no longer in the directory";
+}
+
 static void tidy(struct apply_source *source)
 {
 }
@@ -78,7 +83,7 @@ static void free_source(struct apply_source *source)
 }
 
 static const struct apply_source_type directory_type = {
-    .why_pruned = "its file is no longer in the directory",
+    .why_pruned = why_pruned,
     .locate = locate,
     .title = title,
     .cite = cite,

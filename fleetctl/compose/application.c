@@ -123,7 +123,7 @@ static bool has_moved_here(struct compose *c, const json_t *application)
     JSON_FOREACH (item, units) {
         const char *name = json_string_value(item) ?: "";
 
-        if (!unit_name_is_instance(name) &&
+        if (!unit_name_is_instance(name) && !edit_is_timer(name) &&
             name_map_get(&c->edit.after,
                          project_text(p, "%s%s", p->name, project_strip(p, prefix, name, ""))) == NULL)
             return false;

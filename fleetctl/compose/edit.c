@@ -39,15 +39,32 @@ bool edit_takes_over(const struct edit *edit)
     return name_map_count(&edit->claims) > 0;
 }
 
+bool edit_is_timer(const char *unit)
+{
+    return str_has_suffix(unit, ".timer");
+}
+
 bool edit_is_orphan(const struct edit *edit, const struct compose_unit *old)
 {
-    return old->is_own && name_map_get(&edit->after, old->name) == NULL;
+    return old->is_own && !edit_is_timer(old->name) && name_map_get(&edit->after, old->name) == NULL;
 }
 
 /* Without --force, no remedy may destroy the units of what may be another application. */
 bool edit_removes(const struct edit *edit, const struct compose_unit *old)
 {
     return edit_is_orphan(edit, old) && (!edit_takes_over(edit) || edit->is_forced);
+}
+
+static bool has_stem(const struct compose_unit *unit, const char *stem)
+{
+    return str_has_prefix(unit->name, stem) && matches_any(unit->name + strlen(stem), ".service @.service");
+}
+
+bool edit_changes_form(const struct edit *edit, const struct compose_unit *old)
+{
+    if (!edit->knows_successors || edit_takes_over(edit) || !edit_is_orphan(edit, old))
+        return false;
+    return old->successor != NULL && has_stem(old, old->successor->stem);
 }
 
 bool edit_changes(const struct compose_unit *old)
@@ -129,7 +146,7 @@ static enum likeness likeness_of(const struct compose_unit *old, const struct co
 {
     const struct quadlet *before = old->rules->quadlet, *after = new->rules->quadlet;
 
-    if (new->stored == old->file)
+    if (has_stem(old, new->stem))
         return LIKE_IN_SERVICE;
     if (new->stored != NULL || before == NULL)
         return LIKE_NOTHING;

@@ -79,6 +79,7 @@ struct edit {
     const struct name_set *merged; /* The further Compose files of the command. */
     bool is_offline;               /* No cluster was asked. */
     bool is_forced;                /* The user has given --force, which settles the claims. */
+    bool knows_successors;         /* The cluster can hand a service over to its other form. */
     bool needs_proxies;            /* A service of the file has a URL. */
     enum edit_proxies proxies;     /* Known only if a changed unit has one of their ports. */
 
@@ -96,11 +97,17 @@ void edit_done(struct edit *edit);
 /* Whether the edit takes units from another application. */
 bool edit_takes_over(const struct edit *edit);
 
+/* Whether the unit is the timer of a service. No timer is in 'after'. */
+bool edit_is_timer(const char *unit);
+
 /* Whether a stored unit of the project has no service any more. */
 bool edit_is_orphan(const struct edit *edit, const struct compose_unit *old);
 
 /* The same, and the units are surely the project's, so that the edit may destroy this one. */
 bool edit_removes(const struct edit *edit, const struct compose_unit *old);
+
+/* Whether its service changes between one container and replicas, and the cluster can do that by itself. */
+bool edit_changes_form(const struct edit *edit, const struct compose_unit *old);
 
 /* Whether a stored unit has a successor that differs from it. */
 bool edit_changes(const struct compose_unit *old);

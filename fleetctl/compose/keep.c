@@ -35,6 +35,8 @@ static void add_record(struct compose *c, struct compose_unit *unit)
         UNIT_OPTION_FOREACH (option, unit->draft->stored, XFLEET_SECTION, RECORD_GIVEN)
             if (!strlist_has(&unit->draft->lacking, option->value)) /* It may be a build argument. */
                 record_add(unit->file, RECORD_GIVEN, option->value);
+    if (unit->draft->is_scheduled)
+        record_add(unit->file, RECORD_SCHEDULED, "yes");
     record_image(c, unit);
     private_values_record(unit);
     compose_notes_record(c, unit->file);

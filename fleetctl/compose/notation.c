@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #include "fleetctl/convert/project.h"
+#include "fleetctl/convert/schedule.h"
 #include "units/options.h"
 
 #define COPIES_DIRECTORY "files/"   /* The converter copies the project's files there, */
@@ -69,7 +70,7 @@ static char *spell(const char *option, const struct strlist *values)
     const char *key = compose_key_of(option);
     enum xfleet_option kind;
 
-    if (xfleet_find(option, &kind)) {
+    if (xfleet_find(option, &kind) || streq(option, SCHEDULE_KEY)) {
         if (values->count == 0)
             return xasprintf("%s in x-fleet", option);
         return xasprintf("x-fleet: {%s: %s}", option, value);

@@ -17,6 +17,8 @@ static struct draft *find_service(struct project *p, const char *name)
         if (has_stem &&
             matches_any(name + size, d->has_replicas ? "@*.service @.container" : ".service .container"))
             return d;
+        if (has_stem && d->is_scheduled && streq(name + size, ".timer"))
+            return d;
     }
     return NULL;
 }

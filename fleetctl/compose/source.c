@@ -20,6 +20,7 @@
 #include "fleetctl/compose/notation.h"
 #include "fleetctl/compose/notes.h"
 #include "fleetctl/compose/places.h"
+#include "fleetctl/compose/removals.h"
 #include "fleetctl/compose/survey.h"
 #include "fleetctl/compose/trial.h"
 #include "fleetctl/compose/volumes.h"
@@ -29,8 +30,9 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
 
-#define LEVEL_COMPOSE   14
-#define LEVEL_ALL_PORTS 15
+#define LEVEL_COMPOSE    14
+#define LEVEL_ALL_PORTS  15
+#define LEVEL_SUCCESSORS 15 /* Also for OnCalendar. */
 
 /* ---- arguments ---- */
 
@@ -262,6 +264,13 @@ static int compare(struct apply_source *source, struct apply_request *request, j
         return err_set(err, -EPROTO,
                        "a Compose file requires fleet 3.2.0 or newer on all machines (fleetctl list-machines "
                        "shows the older ones)");
+    c->edit.knows_successors = level >= LEVEL_SUCCESSORS || level == APPLY_LEVEL_UNKNOWN;
+    NAME_MAP_FOREACH (struct draft, d, &c->project.services)
+        if (d->is_scheduled && !c->edit.knows_successors)
+            return err_set(err, -EPROTO,
+                           "OnCalendar of %s requires fleet 3.3.0 or newer on all machines (fleetctl "
+                           "list-machines shows the older ones)",
+                           d->node->key);
     c->marks = request->repositories.items[0];
     add_units(c, &request->files);
     compose_survey(c);
@@ -279,9 +288,7 @@ static void complete(struct apply_source *source, struct apply_request *request)
     const struct edit *edit = &compose_of(source)->edit;
 
     compose_expect_volumes(compose_of(source), request->units);
-    NAME_MAP_FOREACH (struct compose_unit, old, &edit->before)
-        if (edit_is_orphan(edit, old))
-            json_array_append_new(request->units, json_pack("{s:s, s:b}", "name", old->name, "destroy", 1));
+    compose_add_removals(compose_of(source), request);
     if (edit_takes_over(edit)) {
         request->is_strict = true;
         request->may_take_units = true;
@@ -347,7 +354,7 @@ static void free_source(struct apply_source *source)
 static const struct apply_source_type compose_type = {
     .notation = &compose_notation,
     .is_strict = true,
-    .why_pruned = "its service is gone or has another unit",
+    .why_pruned = compose_why_removed,
     .locate = compose_locate,
     .title = compose_title,
     .cite = compose_cite,

@@ -7,6 +7,7 @@
 #include "fleetctl/convert/mounts.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/route.h"
+#include "fleetctl/convert/schedule.h"
 #include "units/files/manifest.h"
 
 /* These count by their results, or have no effect on a unit. */
@@ -20,6 +21,10 @@ static void add_tree(struct draft *d, const char *path, const struct node *node)
     if (node == NULL || (str_has_prefix(node->key, "x-") && !streq(node->key, "x-fleet") &&
                          !matches_any(path, "labels annotations depends_on")))
         return;
+    if (d->is_scheduled && streq(path, "x-fleet/" SCHEDULE_KEY)) { /* Only the timer has the times. */
+        draft_add_input(d, path, "*");
+        return;
+    }
     if (node->first == NULL) {
         const char *text = node->kind == NODE_SCALAR ? node->text : node->kind == NODE_LIST ? "[]" : "";
 

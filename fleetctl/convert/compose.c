@@ -24,6 +24,7 @@
 #include "fleetctl/convert/proxy.h"
 #include "fleetctl/convert/redact.h"
 #include "fleetctl/convert/routes.h"
+#include "fleetctl/convert/schedule.h"
 #include "fleetctl/convert/variables.h"
 #include "units/quadlet/quadlet.h"
 #include "units/xfleet.h"
@@ -147,6 +148,7 @@ static void write_service(struct draft *d)
     draft_write(d, name);
     if (!final_check(d, name))
         draft_write(d, name); /* With the blocker as a comment. */
+    schedule_write_timer(d);
 }
 
 typedef void step_fn(struct draft *d);
@@ -162,9 +164,9 @@ static void run_steps(struct project *p, step_fn *const *steps, size_t count)
 static void convert_project(struct project *p, const char *file_name)
 {
     /* Each step needs the results of the earlier ones for all services. */
-    static step_fn *const reading[] = {fleet_keys_check,   direct_find_stored, links_read,
-                                       links_read_ports,   mounts_read,        process_read,
-                                       except_public_names};
+    static step_fn *const reading[] = {fleet_keys_check, schedule_read,      direct_find_stored,
+                                       links_read,       links_read_ports,   mounts_read,
+                                       process_read,     except_public_names};
     static step_fn *const converting[] = {keys_convert_service, mounts_add_nested};
     static step_fn *const writing[] = {drift_check_service, routes_write,     data_write,
                                        fleet_keys_write,    checksum_compute, access_mark_volumes,

@@ -71,8 +71,10 @@ void direct_find_stored(struct draft *d)
                      "%s is longer than the %d characters of a name in DNS: shorten the name of the project "
                      "or of the service",
                      d->name, SERVICE_NAME_MAX);
-    d->stored = p->find_stored(p, project_text(p, "%s.service", d->name))
-                    ?: p->find_stored(p, project_text(p, "%s@.service", d->name));
+    /* The cluster has both forms while one takes over from the other. */
+    d->stored =
+        p->find_stored(p, project_text(p, "%s%s.service", d->name, d->has_replicas ? "@" : ""))
+            ?: p->find_stored(p, project_text(p, "%s%s.service", d->name, d->has_replicas ? "" : "@"));
     secrets_list(p, d->stored, &d->stored_secrets);
     list_variables(d, d->node);
 }

@@ -228,7 +228,9 @@ void draft_colocate(struct draft *a, struct draft *b)
 const struct strbuf *draft_write(struct draft *d, const char *file_name)
 {
     static const enum draft_section order[] = {IN_COMMENT, IN_UNIT, IN_OWN, IN_QUADLET, IN_SERVICE, IN_FLEET};
-    const char *const headers[] = {[IN_OWN] = quadlet_section(quadlet_kind_of(file_name)),
+    const char *const headers[] = {[IN_OWN] = str_has_suffix(file_name, ".timer")
+                                                  ? "Timer"
+                                                  : quadlet_section(quadlet_kind_of(file_name)),
                                    [IN_UNIT] = "Unit",
                                    [IN_SERVICE] = "Service",
                                    [IN_FLEET] = "X-Fleet",

@@ -33,7 +33,7 @@ struct draft {
     struct project *project;
     struct node *node;
     const char *name;                           /* "shop-db" */
-    struct name_set lines[DRAFT_SECTION_COUNT]; /* IN_OWN is [Container] or [Volume]. */
+    struct name_set lines[DRAFT_SECTION_COUNT]; /* IN_OWN is [Container], [Volume] or [Timer]. */
     struct name_map places;                     /* Such a line -> struct position: the key that it is from */
     struct name_map accesses;   /* Such a line -> struct variable: its key or path (access.h) */
     struct name_set note_names; /* draft_name_note() */
@@ -77,6 +77,7 @@ struct draft {
     const char *public_checksum; /* That of a unit with the private values in its text. */
     unsigned need_count;
     bool is_job, has_replicas, is_global, has_data, is_announced;
+    bool is_scheduled;      /* It is a job that a timer starts. */
     bool keeps_data;        /* It writes some of its data. */
     bool has_data_path;     /* Some of its data is at an absolute path. */
     bool has_host_port;     /* It publishes a fixed port of its host. */

@@ -6,20 +6,35 @@
 #include "fleetctl/convert/access.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/preview.h"
+#include "fleetctl/convert/schedule.h"
 #include "units/options.h"
 
 #define ACT_OUTSIDE "Exec* May* AddOn OverrideHostUnit ProxyRules RequiresProgram"
+
+static bool is_known(const char *key)
+{
+    enum xfleet_option option;
+
+    return streq(key, SCHEDULE_KEY) || (xfleet_find(key, &option) && streq(xfleet_row(option)->name, key));
+}
+
+/* NULL: no key is similar. */
+static const char *find_similar(struct project *p, const char *key)
+{
+    if (str_distance(key, SCHEDULE_KEY) <= 2 || matches_any(project_lower(p, key), "cron* schedule"))
+        return SCHEDULE_KEY;
+    return xfleet_resembles(key);
+}
 
 void fleet_keys_check(struct draft *d)
 {
     struct project *p = d->project;
     struct node *map = node_get(p, d->node, "x-fleet");
-    enum xfleet_option option;
 
     NODE_FOREACH (key, node_expect(p, map, NODE_MAP) ? map : NULL) {
-        const char *similar = xfleet_resembles(key->key);
+        const char *similar = find_similar(p, key->key);
 
-        if (!xfleet_find(key->key, &option) || !streq(xfleet_row(option)->name, key->key))
+        if (!is_known(key->key))
             project_fail(p, key->at, "x-fleet of %s has the unknown key %s: %s", d->node->key, key->key,
                          similar != NULL ? project_text(p, "did you mean %s?", similar)
                                          : "see fleet.unit(5)");
@@ -164,7 +179,7 @@ void fleet_keys_write(struct draft *d)
     NODE_FOREACH (key, node_child(d->node, "x-fleet")) {
         size_t first;
 
-        if (matches_any(key->key, "MachineOf Replicas") ||
+        if (matches_any(key->key, "MachineOf Replicas " SCHEDULE_KEY) ||
             (streq(key->key, "Publish") && (!announces || d->is_offline)))
             continue;
         if (!matches_any(key->key, "Needs WaitsFor"))

@@ -196,7 +196,8 @@ static enum restart_policy add_restart(struct draft *d, bool has_check)
         draft_note(d, NOTE_WARNING, at,
                    "restart: the number of attempts has no equivalent: use StartLimitBurst= and "
                    "`StartLimitIntervalSec=`");
-    if (policy < on_failure)
+    /* A policy for daemons, as from an anchor, would repeat a failing run every few seconds. */
+    if (policy < on_failure || (d->is_scheduled && policy != on_failure))
         return RESTART_NEVER;
     draft_add(d, at, IN_SERVICE, "Restart", policy == on_failure || d->is_job ? "on-failure" : "always");
     /* Docker never gives up. With this delay, systemd's start limit is not reached either. */

@@ -9,6 +9,7 @@
 #include "fleetctl/convert/image.h"
 #include "fleetctl/convert/networks.h"
 #include "fleetctl/convert/outside_hosts.h"
+#include "fleetctl/convert/replicas.h"
 #include "fleetctl/convert/restriction.h"
 #include "fleetctl/convert/route.h"
 #include "units/file.h"
@@ -251,7 +252,11 @@ static void read_dependency(struct draft *d, struct node *item, bool is_entry)
     }
     name_set_add(&d->links, name);
     networks_add_link_name(other, d, alias ?: "");
-    if (streq(condition, "service_completed_successfully"))
+    if (streq(condition, "service_completed_successfully") && other->is_scheduled)
+        project_fail(p, item->at,
+                     "%s would wait for %s, which runs only by its OnCalendar: remove that dependency",
+                     d->node->key, name);
+    else if (streq(condition, "service_completed_successfully"))
         other->is_job = true;
     else if (!streq(condition, "service_healthy") && !streq(condition, "service_started") &&
              condition[0] != '\0')
@@ -613,7 +618,7 @@ static bool may_connect(const struct draft *d, const struct draft *other, enum r
 
 static void connect_pair(struct draft *d, struct draft *other, enum rank rank)
 {
-    const bool waits = rank == RANK_DEPENDENCY,
+    const bool waits = rank == RANK_DEPENDENCY && !other->is_scheduled,
                is_reached = !d->has_other_network && !other->has_other_network && networks_connect(d, other);
 
     if (meets_on_host(d, other))
@@ -650,6 +655,8 @@ static void place(struct draft *d)
     const struct draft *anchor = draft_anchor(d);
     const struct position at = d->node->at;
 
+    if (anchor == d && d->has_replicas && d->has_data && replicas_gather(d))
+        return;
     if (anchor->has_replicas && d->has_data && draft_fleet_key(d, "MachineID") == NULL)
         draft_note(d, anchor == d ? NOTE_WARNING : NOTE_BLOCKER, at,
                    "replicas of %s share their volumes only within one machine: add `MachineID=`, or use "

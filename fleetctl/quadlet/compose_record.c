@@ -37,5 +37,6 @@ void record_remove(struct unit_file *unit)
     unit_file_remove(unit, XFLEET_SECTION, RECORD_MERGED);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_NOTES);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_PATH);
+    unit_file_remove(unit, XFLEET_SECTION, RECORD_SCHEDULED);
     unit_file_remove(unit, XFLEET_SECTION, RECORD_SECRET);
 }

@@ -20,6 +20,7 @@
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
 #include "units/name.h"
+#include "units/quadlet/compose_lines.h"
 #include "units/requirements.h"
 
 struct scaling {
@@ -42,8 +43,32 @@ static void scaling_done(struct scaling *s)
     json_decref(s->changes);
 }
 
+static bool is_from_compose(struct ctl *ctl, const char *name)
+{
+    _cleanup_(json_decrefp) json_t *unit = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    if (ctl_api_get(ctl->api, "units", name, &unit, NULL) < 0)
+        return false;
+    file = cluster_units_options(unit);
+    return unit_file_is_from_compose(file);
+}
+
+/* The user may not know that a service with replicas is a template. */
+static bool is_compose_service(struct ctl *ctl, const char *name)
+{
+    _cleanup_(freep) char *template = xasprintf("%.*s@.service", (int)strcspn(name, "@."), name);
+
+    return is_from_compose(ctl, name) || is_from_compose(ctl, template);
+}
+
 static int add_goal(struct scaling *s, const char *name, json_int_t count, struct err *err)
 {
+    if (!unit_name_is_template(name) && is_compose_service(s->ctl, name))
+        return err_set(err, -EINVAL,
+                       "%s is a service of a Compose file: write \"deploy: {replicas: %" JSON_INTEGER_FORMAT
+                       "}\" there, and apply the file",
+                       name, count);
     if (!unit_name_is_template(name))
         return err_set(err, -EINVAL, "%s is not a template: only templates (NAME@) have replicas", name);
     if (strlist_has(&s->templates, name))
@@ -133,6 +158,16 @@ static int add_pod_members(struct scaling *s, struct err *err)
                 r = add_goal(s, names.items[j], count, err);
     }
     return r;
+}
+
+/* The response has no unit files, and a pattern may match thousands of templates, so only a few are read. */
+static void name_compose_keys(const struct scaling *s)
+{
+    for (size_t i = 0; i < s->templates.count && i < STORED_SINGLE_MAX; i++)
+        if (is_from_compose(s->ctl, s->templates.items[i]))
+            print_error("Unit %s is from a Compose file: to record the number, write \"deploy: {replicas: "
+                        "%" JSON_INTEGER_FORMAT "}\" there",
+                        s->templates.items[i], ctl_api_number(json_array_get(s->changes, i), "replicas"));
 }
 
 /* Lists the replicas that the templates have now. 'is_done': the change was made; names the
@@ -249,6 +284,7 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
         return r == -ENXIO ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
     }
     fflush(stdout);
+    name_compose_keys(&s);
     if (ctl->options.no_block)
         return CTL_EXIT_DONE;
     ctl->wait_begin_ms = now_ms();

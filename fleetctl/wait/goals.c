@@ -7,6 +7,7 @@
 #include "base/times.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/mirrors/mirrors.h"
+#include "fleetctl/output/output.h"
 #include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
@@ -21,6 +22,7 @@ static const struct {
     [GOAL_DEPENDENT] = {CTL_EXIT_DONE, true},  [GOAL_PREPARED] = {CTL_EXIT_UNKNOWN, true},
     [GOAL_PROBED] = {CTL_EXIT_FAILED, false},  [GOAL_MIRRORED] = {CTL_EXIT_DONE, false},
     [GOAL_PUBLISHED] = {CTL_EXIT_DONE, false}, [GOAL_RESTARTED] = {CTL_EXIT_DONE, false},
+    [GOAL_SUCCEEDED] = {CTL_EXIT_DONE, false},
 };
 
 void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind)
@@ -58,9 +60,9 @@ void goals_add_rollout(struct goals *goals, const char *unit, json_int_t revisio
 
 static int wait_for_urls(struct goals *goals)
 {
-    static const enum goal_kind changes[] = {GOAL_STARTED,    GOAL_DESTROYED, GOAL_MOVED,
-                                             GOAL_ROLLED_OUT, GOAL_DEPENDENT, GOAL_RESTARTED};
-    const bool has_destroyed = goals->units[GOAL_DESTROYED].count > 0;
+    static const enum goal_kind changes[] = {GOAL_STARTED,   GOAL_DESTROYED, GOAL_MOVED,    GOAL_ROLLED_OUT,
+                                             GOAL_DEPENDENT, GOAL_RESTARTED, GOAL_SUCCEEDED};
+    const bool has_destroyed = goals->units[GOAL_DESTROYED].count + goals->units[GOAL_SUCCEEDED].count > 0;
     _cleanup_(strlist_done) struct strlist changed = {0};
     _cleanup_(url_comparison_done) struct url_comparison comparison = {
         .ctl = goals->ctl,
@@ -102,6 +104,7 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     case GOAL_DESTROYED: return rollout_follow_beside(&goals->rollouts, WAIT_DESTROY, units);
     case GOAL_MOVED: return wait_until_elsewhere(ctl, units, NULL);
     case GOAL_ROLLED_OUT: return rollout_follow(&goals->rollouts);
+    case GOAL_SUCCEEDED: return wait_for_units(ctl, WAIT_DESTROY, units, NULL, NULL);
     case GOAL_DEPENDENT: return wait_for_units(ctl, WAIT_START, units, NULL, NULL);
     case GOAL_RESTARTED: return CTL_EXIT_DONE;
     case GOAL_PREPARED: return wait_until_prepared(ctl, units);
@@ -126,6 +129,17 @@ static void sum_up(struct goals *goals, int code)
     interrupt_end(&interrupt, goals->ctl->api);
 }
 
+static void name_predecessors(const struct goals *goals)
+{
+    const struct strlist *units = &goals->units[GOAL_SUCCEEDED];
+
+    for (size_t i = 0; i < units->count; i++)
+        if (ctl_api_get(goals->ctl->api, "units", units->items[i], NULL, NULL) == 0)
+            print_error("Unit %s stays until the new containers of its service are healthy; to keep it, "
+                        "apply the earlier number of replicas",
+                        units->items[i]);
+}
+
 int goals_wait(struct goals *goals, int code)
 {
     const bool no_block = goals->ctl->options.no_block;
@@ -135,12 +149,15 @@ int goals_wait(struct goals *goals, int code)
     goals->ctl->board = &goals->board;
     results_note_pending(goals->ctl, &goals->units[GOAL_ROLLED_OUT]);
     results_note_pending(goals->ctl, &goals->units[GOAL_DESTROYED]);
+    results_note_pending(goals->ctl, &goals->units[GOAL_SUCCEEDED]);
     if (no_block)
         results_note_pending(goals->ctl, &goals->units[GOAL_STARTED]);
     for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++)
         if ((goals->units[kind].count > 0 || kind == GOAL_PUBLISHED) && code <= (int)kinds[kind].worst)
             code = rollout_worse_status(code, wait_for_kind(goals, kind));
     board_end(TAKE_PTR(goals->ctl->board));
+    if (no_block || code != CTL_EXIT_DONE)
+        name_predecessors(goals);
     if (!no_block)
         sum_up(goals, code);
     rollout_print_advice(&goals->rollouts);

@@ -14,6 +14,7 @@ enum goal_kind {
     GOAL_DESTROYED,
     GOAL_MOVED,      /* The unit leaves its machine. */
     GOAL_ROLLED_OUT, /* For goals_add_rollout(). */
+    GOAL_SUCCEEDED,  /* The cluster destroys the unit when those rollouts have ended well. */
     GOAL_DEPENDENT,  /* systemd restarts the unit together with that of a rollout. */
     GOAL_RESTARTED,  /* The command has waited for its restart already. */
     GOAL_PREPARED,   /* The unit is only loaded, but its preparation can fail. */

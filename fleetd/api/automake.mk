@@ -117,6 +117,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_replicas.c \
 	fleetd/api/units/batch_retry.c \
 	fleetd/api/units/batch_scale.c \
+	fleetd/api/units/batch_successors.c \
 	fleetd/api/units/launch.c fleetd/api/units/launch.h \
 	fleetd/api/units/batch_timers.c \
 	fleetd/api/units/needs.c fleetd/api/units/needs.h \

@@ -85,8 +85,12 @@ static bool awaits_service(const struct scheduler *scheduler, const struct host 
     const char *name = timer->requirements->timer_starts;
     const struct registry_unit *service = name != NULL ? registry_unit(scheduler->registry, name) : NULL;
 
-    if (service == NULL || service->desired == UNIT_STATE_INACTIVE ||
-        has_arrived(host_report(host, timer->name)) || host_is_assigned(host, name, 0))
+    if (service == NULL || has_arrived(host_report(host, timer->name)))
+        return false;
+    if (service->desired == UNIT_STATE_INACTIVE)
+        return scheduler_loads_for_timer(service) && timer->desired == UNIT_STATE_LAUNCHED &&
+               !timer->requirements->global;
+    if (host_is_assigned(host, name, 0))
         return false;
     if (service->requirements->global || timer->requirements->global)
         return service->requirements->global && scheduler_would_repeat_start(scheduler, host, service);

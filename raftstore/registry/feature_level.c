@@ -50,6 +50,7 @@ static const struct feature_level levels[] = {
             "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
     [15] = {"3.3.0",
             "rollouts that judge published URLs, the record of releases, the rollback of an application; "
+            "Compose services that get a schedule or replicas; "
             "AllPorts= and WaitsFor=; Publish=tcp://"},
 };
 

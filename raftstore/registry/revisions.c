@@ -318,6 +318,26 @@ void registry_revisions_clear(struct registry *registry, struct registry_unit *u
     unit->revisions = NULL;
 }
 
+static void copy_revision(struct registry_revision *to, const struct registry_revision *what)
+{
+    *to = *what;
+    copy_texts(to, what->user, what->message, what->reason);
+    to->failed = (struct strlist){0};
+    strlist_copy(&to->failed, &what->failed);
+    registry_content_ref(to->content);
+}
+
+void registry_revision_prepend(struct registry *registry, struct registry_unit *unit,
+                               const struct registry_revision *what)
+{
+    if (unit->revision_count >= REVISIONS_MAX)
+        return;
+    unit->revisions = xrealloc(unit->revisions, (unit->revision_count + 1) * sizeof *unit->revisions);
+    memmove(&unit->revisions[1], &unit->revisions[0], unit->revision_count++ * sizeof *unit->revisions);
+    copy_revision(&unit->revisions[0], what);
+    strlist_add(&registry->changes.units, unit->name);
+}
+
 struct registry_revision *registry_revision_add(struct registry *registry, struct registry_unit *unit,
                                                 const struct registry_revision *what)
 {
@@ -325,11 +345,7 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
 
     unit->revisions = xrealloc(unit->revisions, (unit->revision_count + 1) * sizeof *unit->revisions);
     revision = &unit->revisions[unit->revision_count++];
-    *revision = *what;
-    copy_texts(revision, what->user, what->message, what->reason);
-    revision->failed = (struct strlist){0};
-    strlist_copy(&revision->failed, &what->failed);
-    registry_content_ref(revision->content);
+    copy_revision(revision, what);
     if (registry_rollout(unit) != NULL)
         DL_APPEND2(registry->rollouts, unit, rollout_prev, rollout_next);
     return revision;
@@ -461,7 +477,7 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
     registry_rollout_end(registry, unit, ROLLOUT_REPLACED, "");
     if (unit->revision_count > 0 && was_healthy && registry_newest_revision(unit)->state != ROLLOUT_REPLACED)
         unit->revisions[unit->revision_count - 1].healthy = true;
-    revision.number = unit->revision_count > 0 ? registry_newest_revision(unit)->number + 1 : 1;
+    revision.number = unit->revision_count > 0 ? registry_newest_revision(unit)->number + 1 : what->number ?: 1;
     revision.wall_ms = revision.changed_wall_ms = registry->wall_ms;
     revision.since = registry->version;
     revision.url_stage = first_url_stage(registry, unit, &revision);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
+#include "raftstore/registry/successors.h"
 
 const struct registry_revision *registry_rollback_target(const struct registry_unit *unit, unsigned number)
 {
@@ -261,6 +262,21 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
     }
 }
 
+/* Only the end of a rollout lets a successor take over, or releases the last unit from its predecessor. */
+static void destroy_succeeded(struct registry *registry, const Fleet__ChangeRollouts *command)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    for (size_t i = 0; i < command->n_changes; i++) {
+        const struct registry_unit *unit = registry_unit(registry, command->changes[i]->unit);
+
+        if (registry_newest_revision(unit)->state == ROLLOUT_DONE)
+            registry_list_succeeded(registry, unit, &names);
+    }
+    for (size_t i = 0; i < names.count; i++)
+        registry_destroy_succeeded(registry, names.items[i]);
+}
+
 int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command)
 {
     int r = registry_releases_check_undo(registry, command->release);
@@ -274,5 +290,6 @@ int registry_apply_change_rollouts(struct registry *registry, const Fleet__Chang
     for (size_t i = 0; i < command->n_changes; i++)
         if (check_change(registry, command->changes[i]) == 0)
             apply_change(registry, command->changes[i], command);
+    destroy_succeeded(registry, command);
     return 0;
 }

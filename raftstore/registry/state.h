@@ -293,6 +293,8 @@ int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *co
 /* ---- unit_changes.c ---- */
 
 int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command);
+/* Destroys a unit whose successor has taken over (successors.h). */
+void registry_destroy_succeeded(struct registry *registry, const char *name);
 /* Makes one change of a unit, and of its replicas if it is a template, and notes the content in its history.
  * 'about' says all of the revision that the change does not. */
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,
@@ -527,6 +529,9 @@ void registry_revisions_clear(struct registry *registry, struct registry_unit *u
 /* Appends a duplicate of 'what'. */
 struct registry_revision *registry_revision_add(struct registry *registry, struct registry_unit *unit,
                                                 const struct registry_revision *what);
+/* Adds a revision that is older than all of the unit's, unless its history is full. */
+void registry_revision_prepend(struct registry *registry, struct registry_unit *unit,
+                               const struct registry_revision *what);
 /* The unit gets a newer revision, which ends a rollout that is under way. Sets its number and its times.
  * 'was_healthy': all instances were healthy with the content before. */
 void registry_revision_begin(struct registry *registry, struct registry_unit *unit,

@@ -17,6 +17,7 @@
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/served_ports.h"
 #include "raftstore/registry/state.h"
+#include "raftstore/registry/successors.h"
 #include "raftstore/registry/surplus.h"
 #include "units/name.h"
 
@@ -315,8 +316,10 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     if (unit != NULL && is_new)
         begin_revision(registry, unit, &revision, change->was_healthy);
     change_any(registry, &now);
-    if (unit == NULL)
+    if (unit == NULL) {
+        revision.number = registry_first_revision_number(registry, find_unit(registry, change->name));
         begin_revision(registry, find_unit(registry, change->name), &revision, false);
+    }
     if (is_new)
         registry_releases_note_revision(registry, find_unit(registry, change->name), unit == NULL);
     if (is_new && !was_launched)
@@ -452,6 +455,30 @@ static bool restarts_held_back(const struct registry *registry, const Fleet__Uni
     return registry->level >= FEATURE_LEVEL_EXACT_RESTARTS && unit != NULL && registry_is_held_back(unit, "");
 }
 
+/* Keeps what outlives the unit. */
+static void prepare_destroy(struct registry *registry, struct registry_unit *unit)
+{
+    registry_keep_success(registry, unit->name);
+    registry_sites_note_change(registry, unit, registry_newest_revision(unit), NULL);
+    registry_pass_on_history(registry, unit);
+}
+
+void registry_destroy_succeeded(struct registry *registry, const char *name)
+{
+    _cleanup_(freep) char *successor = successor_other_name(name),
+                          *reason = xasprintf("%s has taken over", successor);
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
+
+    change.name = (char *)name;
+    change.destroy = true;
+    change.reason = reason;
+    prepare_destroy(registry, find_unit(registry, name));
+    change_any(registry, &change);
+    note_event(registry, &change, UNIT_STATE_LAUNCHED,
+               &(struct registry_revision){.user = "", .message = ""});
+    registry_forget_unused_successes(registry);
+}
+
 int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command)
 {
     struct registry_revision about = {.user = command->user, .message = command->message, .reason = ""};
@@ -488,11 +515,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             continue;
         if (change->destroy && command->release != NULL)
             registry_releases_note_removal(registry, unit);
-        if (change->destroy) {
-            registry_keep_success(registry, change->name);
-            registry_sites_note_change(registry, find_unit(registry, change->name),
-                                       registry_newest_revision(find_unit(registry, change->name)), NULL);
-        }
+        if (change->destroy)
+            prepare_destroy(registry, find_unit(registry, change->name));
         if (change->has_text)
             registry_unit_set_timer(registry, change->name, NULL, NULL);
         about.at_once = change->at_once;

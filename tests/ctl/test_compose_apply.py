@@ -80,7 +80,8 @@ configs: {page: {content: one}}
 
 
 def test_compose_file_of_the_guide_is_valid(b: Bench) -> None:
-    [text] = re.findall(r"```yaml\n(.*?)```", GUIDE.with_name("compose-apply.md").read_text(), re.S)
+    whole, *services = re.findall(r"```yaml\n(.*?)```", GUIDE.with_name("compose-apply.md").read_text(), re.S)
+    text = whole.replace("services:\n", "services:\n" + "".join(services))
     code, _, err = run(b, f"--endpoint=unix://{b.folder}/none verify --fatal-warnings", text,
                        FILES | {"Dockerfile": "FROM scratch", ".dockerignore": ".env"})
     assert code == 0, err

@@ -36,6 +36,7 @@ import test_completions
 import test_compose_apply
 import test_compose_edits
 import test_compose_env_files
+import test_compose_forms
 import test_compose_messages
 import test_compose_reach
 import test_convert
@@ -242,7 +243,7 @@ def test_scale_refuses(b: Bench) -> None:
                       ("web=3", "web.service is not a template: only templates (NAME@) have replicas")):
         b.expect(["scale", word], 1, "", f"Error scaling units: {why}\n")
     b.expect(["scale", "web@=3", "web@.service=4"], 1, "", "Error scaling units: web@.service is given twice\n")
-    assert b.fake.log == []
+    assert {method for method, *_ in b.fake.log} == {"GET"}
     b.expect(["scale", "web@=3"], 4, "", "Error scaling units: unit web@.service is not stored (fleetctl apply FILE stores it)\n")
 
 
@@ -1482,7 +1483,7 @@ def main() -> int:
                test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
                test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions,
                test_compose_apply, test_compose_edits, test_compose_messages, test_convert_running, test_laptop, test_restore_plan,
-               test_compose_reach, test_logs, test_releases, test_urls)
+               test_compose_forms, test_compose_reach, test_logs, test_releases, test_urls)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "units/name.h"
+#include "units/notation.h"
 #include "units/requirements.h"
 #include "units/schedule/calendar.h"
 #include "units/schedule/cron.h"
@@ -66,7 +67,7 @@ uint64_t schedule_interval_ms(const struct unit_file *timer, const char *name)
 
 /* ---- errors ---- */
 
-static int refuse_calendar(const struct unit_option *option, struct err *err)
+static int refuse_calendar(const struct notation *notation, const struct unit_option *option, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist forms = {0};
     _cleanup_(freep) char *advice = NULL;
@@ -77,10 +78,10 @@ static int refuse_calendar(const struct unit_option *option, struct err *err)
                        "OnCalendar=%s is not a calendar expression: write one such as \"Mon 06:00\"; "
                        "\"systemd-analyze calendar\" checks it",
                        option->value);
-    advice = strlist_join(&forms, " and OnCalendar=");
-    return err_set(err, -EINVAL,
-                   "OnCalendar=%s is not a calendar expression, but cron's syntax: write OnCalendar=%s",
-                   option->value, advice);
+    advice = notation != NULL ? notation_lines(notation, "OnCalendar", &forms)
+                              : strlist_join(&forms, " and OnCalendar=");
+    return err_set(err, -EINVAL, "OnCalendar=%s is not a calendar expression, but cron's syntax: write %s%s",
+                   option->value, notation != NULL ? "" : "OnCalendar=", advice);
 }
 
 /* Only the beginning is checked: systemd's versions differ in the units that they know. */
@@ -113,7 +114,7 @@ int schedule_check(const struct unit_file *timer, uint64_t now_wall_ms, struct e
             continue;
         }
         if (!calendar_parse(o->value, &calendar))
-            return refuse_calendar(o, err);
+            return refuse_calendar(timer->notation, o, err);
         if (!elapses) {
             why = why_never(&calendar, now_wall_ms);
             elapses = why == NULL;

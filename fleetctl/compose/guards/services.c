@@ -41,7 +41,7 @@ static const char *describe_orphan(struct guard *g, const struct compose_unit *o
 void guard_orphans(struct guard *g)
 {
     NAME_MAP_FOREACH (struct compose_unit, old, &g->edit->before)
-        if (edit_removes(g->edit, old))
+        if (edit_removes(g->edit, old) && !edit_changes_form(g->edit, old))
             guard_object(g, old->successor != NULL ? old->successor->name : NULL, CONSENT_PRUNE,
                          describe_orphan(g, old), "to destroy the old unit, use --prune");
 }

@@ -10,6 +10,7 @@
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/copy_state.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/machine_names.h"
 #include "units/quadlet/values.h"
 #include "units/short_name.h"
@@ -20,8 +21,8 @@ struct service {
     const char *reason;               /* Borrowed from the survey or a report; NULL: none. */
     size_t wanted, active, restarts;
     struct name_set hosts;
-    bool has_timer;
-    const char *problem; /* The worst severity; NULL: it has none. */
+    const struct registry_unit *timer; /* NULL: it has none. */
+    const char *problem;               /* The worst severity; NULL: it has none. */
 };
 
 static void row_done(void *data)
@@ -70,7 +71,8 @@ static void add_row(const struct api_request *request, const struct survey_row *
         service->condition = CONDITION_INACTIVE;
     if (service->unit == NULL || str_has_suffix(unit->name, ".service"))
         service->unit = unit;
-    service->has_timer = service->has_timer || str_has_suffix(unit->name, ".timer");
+    if (str_has_suffix(unit->name, ".timer"))
+        service->timer = unit;
     for (size_t i = 0; i < row->count; i++)
         add_instance(request, service, &row->instances[i]);
     if (row->condition <= CONDITION_STUCK)
@@ -109,9 +111,20 @@ static void set_image(json_t *json, const struct quadlet *quadlet)
     http_json_set_text(json, "image", released ?: quadlet->image);
 }
 
+static void set_schedule(json_t *json, const struct registry_unit *timer)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(timer->content);
+
+    UNIT_OPTION_FOREACH (option, file, "Timer", "OnCalendar")
+        if (option->value[0] == '\0')
+            json_object_del(json, "onCalendar");
+        else
+            http_json_add_text(json, "onCalendar", option->value);
+}
+
 static const char *kind_of(const struct service *service)
 {
-    if (service->has_timer)
+    if (service->timer != NULL)
         return "timer";
     return service->unit->requirements->job.run_once ? "job" : "service";
 }
@@ -137,6 +150,8 @@ static json_t *service_json(const struct service *service)
     http_json_set_count(json, "hostCount", name_set_count(&service->hosts));
     http_json_set_text(json, "problem", service->problem);
     set_image(json, service->unit->requirements->quadlet);
+    if (service->timer != NULL)
+        set_schedule(json, service->timer);
     return json;
 }
 

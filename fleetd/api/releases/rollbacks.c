@@ -67,6 +67,7 @@ static const char *cause_word(enum undo_fate fate)
 {
     switch (fate) {
     case UNDO_JOB: return "job";
+    case UNDO_MISFIT: return "form";
     case UNDO_ADDED: return "added";
     case UNDO_REMOVED: return "removed";
     case UNDO_GONE: return "gone";
@@ -80,6 +81,10 @@ static char *left_text(const struct undo_unit *unit)
     switch (unit->fate) {
     case UNDO_JOB:
         return xasprintf("%s is a job: it does not run again, and what it has done stays", unit->name);
+    case UNDO_MISFIT:
+        return xasprintf(
+            "%s stays, because its earlier unit file is %s: to go back, apply the earlier Compose file",
+            unit->name, misfit_text(unit->misfit));
     case UNDO_ADDED: return xasprintf("%s was added, and stays: to remove it, destroy it", unit->name);
     case UNDO_REMOVED:
         return xasprintf("%s was removed, and does not return: to get it back, apply its file", unit->name);

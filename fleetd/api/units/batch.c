@@ -119,6 +119,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     http_json_set_text(json, "name", item->name);
     if (item->destroy) {
         json_object_set_new(json, "destroyed", json_true());
+        http_json_set_if_true(json, "handsOver",
+                              item->may_hand_over && (repeated ? unit != NULL : item->hands_over));
         if (!repeated)
             add_findings(json, &batch->changes.items[item - batch->items]);
         return json;
@@ -369,6 +371,8 @@ static int batch_propose(struct batch *batch, struct api_request *request)
         struct item *item = &batch->items[i];
         const bool defers = batch_defers(batch, item);
 
+        if (item->hands_over)
+            continue;
         if (item->apply && item->action == APPLY_NOTHING) {
             count += fill_unchanged(item, &changes[count]);
             continue;

@@ -20,6 +20,8 @@ struct item {
     const char *name, *state, *if_hash; /* Borrowed from the body. */
     const json_t *options;
     bool destroy, if_absent, restart, again, stop, apply;
+    bool may_hand_over;       /* With 'destroy': it may run on until its successor is healthy. */
+    bool hands_over;          /* It does, so the command leaves it alone. */
     uint64_t if_launched_by;  /* Refused if it was started after this version; 0: no condition. */
     enum apply_action action; /* Of an item with 'apply'. */
     uint64_t directory;       /* The file is in this one of 'directories'; UINT64_MAX: in none. */
@@ -132,6 +134,11 @@ json_t *batch_describe_dry_run(struct batch *batch);
 
 /* Completes 'units', the response to a dry run, which has an object for each item. */
 void batch_preview(struct batch *batch, json_t *units);
+
+/* The item's stored unit, or else the one that is to hand over to it; NULL: there is none. */
+const struct registry_unit *batch_stored_form(const struct batch *batch, const struct item *item);
+/* Sets the items' 'hands_over', or warns why a service is interrupted. */
+void batch_find_successors(struct batch *batch);
 
 /* Sets the items' 'restarted_by'. */
 void batch_find_dependents(struct batch *batch);

@@ -80,6 +80,7 @@ static int read_item(const json_t *json, struct item *item, struct err *err)
         {"options", .array = &item->options},
         {"expectedData", .array = &expected_data},
         {"destroy", .flag = &item->destroy},
+        {"handOver", .flag = &item->may_hand_over},
         {"ifAbsent", .flag = &item->if_absent},
         {"restart", .flag = &item->restart},
         {"again", .flag = &item->again},
@@ -529,6 +530,7 @@ int batch_check(struct batch *batch, struct err *err)
         r = batch_check_scale(batch, err);
     if (r < 0)
         return r;
+    batch_find_successors(batch);
     batch_find_dependents(batch);
     batch_find_retries(batch);
     return api_change_check_room(batch->registry, created, destroyed, err);

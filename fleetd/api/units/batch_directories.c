@@ -87,11 +87,12 @@ static struct overlap overlap_of(const struct batch *batch, const struct directo
 
     for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
         if (item->directory == directory->index) {
-            const bool is_shared = item->before != NULL && item->before->set == set;
+            const struct registry_unit *stored = batch_stored_form(batch, item);
+            const bool is_shared = stored != NULL && stored->set == set;
 
             overlap.shared += is_shared;
             overlap.further += !is_shared;
-            overlap.created += item->created;
+            overlap.created += stored == NULL;
             overlap.changed += item->action == APPLY_CHANGE;
         }
     registry_set_key(set, id);
@@ -149,9 +150,13 @@ static uint64_t find_set(const struct batch *batch, const struct directory *dire
     size_t count = 0, most = 0, same = 0;
     uint64_t found = 0;
 
-    for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
-        if (item->directory == directory->index && item->before != NULL && item->before->set != 0)
-            sets[count++] = item->before->set;
+    for (const struct item *item = batch->items; item < batch->items + batch->count; item++) {
+        const struct registry_unit *stored =
+            item->directory == directory->index ? batch_stored_form(batch, item) : NULL;
+
+        if (stored != NULL && stored->set != 0)
+            sets[count++] = stored->set;
+    }
     if (count > 1)
         qsort(sets, count, sizeof *sets, compare_sets);
     for (size_t i = 0; i < count; i++) {

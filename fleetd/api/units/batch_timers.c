@@ -9,6 +9,7 @@
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/timer_instances.h"
 #include "units/name.h"
+#include "units/quadlet/compose_lines.h"
 
 /* Whether the service runs a command with an end, and no daemon that a user wants to keep running. */
 static bool is_command(const struct batch *batch, const struct registry_unit *service)
@@ -46,6 +47,31 @@ static bool is_inactive_oneshot(const struct batch *batch, const struct item *it
     return status->outcome != OUTCOME_ACTIVE;
 }
 
+/* Whether the item is a Compose service that gets or loses OnCalendar. */
+static bool switches_schedule(const struct batch *batch, const struct item *item)
+{
+    const struct registry_content *before =
+        item->apply && item->before != NULL ? item->before->content : NULL;
+
+    if (before == NULL || registry_level(batch->registry) < FEATURE_LEVEL_SUCCESSORS)
+        return false;
+    if (!unit_text_has_record(item->text.text, item->text.size, RECORD_CHECKSUM))
+        return false;
+    return unit_text_has_record(item->text.text, item->text.size, RECORD_SCHEDULED) !=
+           unit_text_has_record(before->text, before->text_size, RECORD_SCHEDULED);
+}
+
+/* The state that such a service has had was meant for another kind of unit, so it gets that of a new one. A
+ * daemon stops, and a job finishes its run. */
+static void take_new_state(struct item *item)
+{
+    if (streq(item->state, unit_state_to_string(UNIT_STATE_LAUNCHED)))
+        item->desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    else
+        item->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
+    item->keep_run = item->before->requirements->job.ends;
+}
+
 void batch_load_timers(struct batch *batch)
 {
     const bool keeps_runs = registry_level(batch->registry) >= FEATURE_LEVEL_KEEP_RUNS;
@@ -54,7 +80,9 @@ void batch_load_timers(struct batch *batch)
         struct item *item = &batch->items[i], *service;
 
         item->keep_run = item->apply && keeps_runs;
-        if (keeps_runs && is_inactive_oneshot(batch, item))
+        if (switches_schedule(batch, item))
+            take_new_state(item);
+        else if (keeps_runs && is_inactive_oneshot(batch, item))
             load_again(batch, item);
         if (!item->apply || item->requirements->timer_starts == NULL)
             continue;
@@ -101,5 +129,6 @@ bool batch_defers(const struct batch *batch, const struct item *item)
 {
     return registry_level(batch->registry) >= FEATURE_LEVEL_DEFERRED_REVISIONS && item->apply &&
            item->before != NULL && !streq(item->before->content->hash, item->text.hash) &&
-           needs_job(batch, item->requirements) && is_activated(batch, item);
+           needs_job(batch, item->requirements) && is_activated(batch, item) &&
+           !switches_schedule(batch, item);
 }

@@ -32,6 +32,8 @@ static const struct check checks[] = {
     /* For a new Compose file, fleetctl has these two. An automatic rollback must end a broken revision. */
     {"other-data",       check_other_data,       NULL,                  {SKIP,   SKIP,   FORCE,  SKIP,   SKIP}},
     {"lost-additions",   check_lost_additions,   NULL,                  {SKIP,   SKIP,   WARN,   SKIP,   SKIP}},
+    /* A new Compose file brings all units of the other form. */
+    {"other-form",       check_other_form,       NULL,                  {SKIP,   SKIP,   REFUSE, REFUSE, SKIP}},
     {"sticky-order",     check_sticky_order,     NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, UNFIT}},
     /* A rollback that is refused would leave a broken revision running, and mirror-behind tells the rest. */
     {"mirror",           check_mirror,           NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   UNFIT}},

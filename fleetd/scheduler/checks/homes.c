@@ -153,6 +153,11 @@ static bool keeps_instances_apart(const char *template, const struct requirement
            requirements_glob_any(&requirements->conflicts, replica);
 }
 
+static bool keeps_instances_together(const struct requirements *r)
+{
+    return r->has_machine_id || r->machine_of.count > 0 || strlist_has(&r->placement.gather_by, "machine");
+}
+
 /* Copies share data only on one machine, and there a second copy needs ports of its own. */
 static void advise_shared_state(struct unit_change *change)
 {
@@ -161,7 +166,7 @@ static void advise_shared_state(struct unit_change *change)
     if (r->update.start_first && !r->service.dynamic)
         change_warn(change, "it stops before its new copy starts, because UpdateOrder=start-first needs "
                             "Announce= and DynamicPort=yes on the unit's own machine");
-    if (change->replicas > 1 && r->state.is_shared && !r->has_machine_id && r->machine_of.count == 0 &&
+    if (change->replicas > 1 && r->state.is_shared && !keeps_instances_together(r) &&
         !keeps_instances_apart(change->name, r))
         change_warn(change, "replicas on different machines do not share their data: keep them on one "
                             "machine with MachineOf= or MachineID=");

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/checks/rows.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/successors.h"
 #include "units/quadlet/compose_lines.h"
 #include "units/quadlet/data_change.h"
 #include "units/quadlet/rules.h"
@@ -89,6 +90,17 @@ int check_other_data(struct unit_changes *changes, struct unit_change *change, s
                            loss);
     }
     return 0;
+}
+
+int check_other_form(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    const enum misfit misfit =
+        registry_find_misfit(changes->registry, change->before, change->back_to->content);
+
+    if (misfit == MISFIT_NONE)
+        return 0;
+    return err_set(err, -EINVAL, "revision %u is %s: to go back, apply the earlier Compose file",
+                   change->back_to->number, misfit_text(misfit));
 }
 
 /* The revisions that are undone have added these, so that needs no --force. */

@@ -43,7 +43,7 @@ check_all check_missing_needs;
 check_each check_spare_machine, check_replication, check_machines, check_in_place, check_shared_port;
 check_all check_capacity, check_global_ports, check_overfills;
 /* rollbacks.c */
-check_each check_other_data, check_lost_additions;
+check_each check_other_data, check_other_form, check_lost_additions;
 /* takeovers.c */
 check_each check_takeover;
 /* ties.c */

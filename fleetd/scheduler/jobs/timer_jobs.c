@@ -8,8 +8,7 @@
 #include "fleetd/scheduler/jobs/runs.h"
 #include "raftstore/registry/timer_instances.h"
 
-/* Whether a user has started the job, and it has finished. */
-static bool must_load(const struct registry_unit *job)
+bool scheduler_loads_for_timer(const struct registry_unit *job)
 {
     return scheduler_is_job(job) && job->desired == UNIT_STATE_INACTIVE && job->runs.finished != RUN_NONE;
 }
@@ -105,14 +104,14 @@ static bool needs_change(const struct scheduler *scheduler, const struct registr
 
     if (must_destroy(scheduler, job) || would_repeat_anywhere(scheduler, job))
         return true;
-    if ((!must_load(job) && !must_start(scheduler, job)) ||
+    if ((!scheduler_loads_for_timer(job) && !must_start(scheduler, job)) ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return false;
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_NAMING, job->name) {
         const struct requirements *timer = unit->requirements;
 
         if (timer->timer_starts != NULL && streq(timer->timer_starts, job->name) && !timer->global &&
-            unit->desired == UNIT_STATE_LAUNCHED && (must_load(job) || timer->timer_persists))
+            unit->desired == UNIT_STATE_LAUNCHED && (scheduler_loads_for_timer(job) || timer->timer_persists))
             return true;
     }
     return false;

@@ -12,6 +12,9 @@
 
 extern const struct unit_batch timer_jobs_batch;
 
+/* Whether a user has started the job, and it has finished. The leader loads it if it has a timer. */
+bool scheduler_loads_for_timer(const struct registry_unit *job);
+
 /* Whether a user has run a timer's oneshot by hand, and it would run again because its machine has rebooted,
  * or is another one. The leader leaves it to its timer first. 'host' counts only for a global unit. */
 bool scheduler_would_repeat_start(const struct scheduler *scheduler, const struct host *host,

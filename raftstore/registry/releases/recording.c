@@ -49,7 +49,8 @@ void registry_releases_note_revision(struct registry *registry, const struct reg
     if (registry->level < FEATURE_LEVEL_RELEASE_RECORD || !has_new_file ||
         revision_is_automatic_rollback(newest))
         return;
-    note_change(registry, unit->name, (struct release_unit){newest->number, release_previous(unit, newest)});
+    note_change(registry, unit->name,
+                (struct release_unit){newest->number, is_added ? 0 : release_previous(unit, newest)});
 }
 
 void registry_releases_note_removal(struct registry *registry, const struct registry_unit *unit)

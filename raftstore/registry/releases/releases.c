@@ -5,9 +5,11 @@
 
 #include <errno.h>
 
+#include "base/cleanup.h"
 #include "base/utf8.h"
 #include "raftstore/registry/releases/store.h"
 #include "raftstore/registry/state.h"
+#include "raftstore/registry/successors.h"
 
 /* Entries that a record may have beyond those of its units' revisions, for example for removed units. */
 #define SPARE_ENTRIES 200u
@@ -44,6 +46,17 @@ const struct registry_release *release_list_find(const struct release_list *list
     return &list->items[number - list->items[0].number];
 }
 
+/* A unit may have the revision from its predecessor. */
+static bool names_unit(const struct registry_release *release, const struct registry_unit *unit)
+{
+    _cleanup_(freep) char *predecessor = NULL;
+
+    if (name_map_get(&release->units, unit->name) != NULL)
+        return true;
+    predecessor = successor_other_name(unit->name);
+    return predecessor != NULL && name_map_get(&release->units, predecessor) != NULL;
+}
+
 const struct registry_release *registry_release_of(const struct registry *registry,
                                                    const struct registry_unit *unit,
                                                    const struct registry_revision *revision)
@@ -56,8 +69,7 @@ const struct registry_release *registry_release_of(const struct registry *regist
     registry_set_key(unit->set, id);
     list = registry_releases(registry, id);
     for (size_t i = 0; list != NULL && i < list->count; i++)
-        if (list->items[i].id == revision->release_id &&
-            name_map_get(&list->items[i].units, unit->name) != NULL)
+        if (list->items[i].id == revision->release_id && names_unit(&list->items[i], unit))
             return &list->items[i];
     return NULL;
 }

@@ -16,6 +16,7 @@ struct unit_past {
     const struct registry_release *release; /* The first of them that has changed it. */
     const struct release_unit *first, *last;
     bool was_added;
+    bool has_succeeded; /* It was added in place of its other form. */
 };
 
 void undo_done(struct undo *undo)
@@ -106,7 +107,8 @@ static bool was_created_anew(const struct registry_unit *unit, const struct unit
 }
 
 /* For a unit that has been in the application all the time. Sets 'to' and 'skips'. */
-static enum undo_fate choose_revision(const struct registry_unit *unit, struct undo_unit *choice)
+static enum undo_fate choose_revision(const struct registry *registry, const struct registry_unit *unit,
+                                      struct undo_unit *choice)
 {
     const struct registry_revision *previous = registry_revision(unit, choice->previous),
                                    *to = previous != NULL ? find_way_back(unit, previous) : NULL;
@@ -119,6 +121,9 @@ static enum undo_fate choose_revision(const struct registry_unit *unit, struct u
         return UNDO_FORGOTTEN;
     if (to == NULL)
         return UNDO_ALL_FAILED;
+    choice->misfit = registry_find_misfit(registry, unit, to->content);
+    if (choice->misfit != MISFIT_NONE)
+        return UNDO_MISFIT;
     if (would_run_again(unit, to->content))
         return UNDO_JOB;
     choice->from = registry_newest_revision(unit)->number;
@@ -138,6 +143,9 @@ static struct undo_unit decide(const struct registry *registry, const struct uni
 
     if (unit == NULL || unit->set != past->release->set)
         choice.fate = past->last->revision == 0 ? UNDO_REMOVED : UNDO_GONE;
+    else if (past->has_succeeded)
+        choice = (struct undo_unit){
+            .name = choice.name, .fate = UNDO_MISFIT, .release = choice.release, .misfit = MISFIT_REPLICAS};
     else if (past->was_added)
         choice.fate = UNDO_ADDED;
     else if (was_created_anew(unit, past))
@@ -145,7 +153,7 @@ static struct undo_unit decide(const struct registry *registry, const struct uni
     else if (is_single && revision != NULL && release_was_rolled_back(unit, revision))
         choice.fate = UNDO_ROLLED_BACK;
     else
-        choice.fate = choose_revision(unit, &choice);
+        choice.fate = choose_revision(registry, unit, &choice);
     return choice;
 }
 
@@ -154,10 +162,17 @@ static bool is_addition(const struct release_unit *entry)
     return entry->revision != 0 && entry->previous == 0;
 }
 
+/* Only a successor begins with a later revision than the first. */
+static bool is_succession(const struct release_unit *entry)
+{
+    return is_addition(entry) && entry->revision > 1;
+}
+
 struct undo_unit undo_unit_of(const struct registry *registry, const struct registry_release *release,
                               const struct release_unit *entry)
 {
-    return decide(registry, &(struct unit_past){release, entry, entry, is_addition(entry)}, true);
+    return decide(registry,
+                  &(struct unit_past){release, entry, entry, is_addition(entry), is_succession(entry)}, true);
 }
 
 /* ---- the application ---- */
@@ -180,6 +195,7 @@ static void decide_all(const struct registry *registry, const struct release_lis
                 *past = (struct unit_past){.release = release, .first = entry};
             past->last = entry;
             past->was_added = past->was_added || is_addition(entry);
+            past->has_succeeded = past->has_succeeded || is_succession(entry);
         }
     }
     undo->units = xrealloc(undo->units, (name_map_count(&pasts) + 1) * sizeof *undo->units);

@@ -4,11 +4,13 @@
 #pragma once
 
 #include "raftstore/registry/releases/releases.h"
+#include "raftstore/registry/successors.h"
 
 enum undo_fate {
     UNDO_GOES_BACK,
     /* The unit stays as it is: */
     UNDO_JOB,         /* An earlier unit file would run it again. */
+    UNDO_MISFIT,      /* The earlier unit file is of another form of its service. */
     UNDO_ADDED,       /* A release that is undone has added it. */
     UNDO_REMOVED,     /* One has removed it. */
     UNDO_GONE,        /* It has left the application since, or was created anew. */
@@ -22,8 +24,9 @@ enum undo_fate {
 struct undo_unit {
     const char *name; /* Borrowed until the next command. */
     enum undo_fate fate;
-    unsigned release;  /* The first release that has changed it, among those that are undone. */
-    unsigned previous; /* Its revision before that release. */
+    unsigned release;   /* The first release that has changed it, among those that are undone. */
+    unsigned previous;  /* Its revision before that release. */
+    enum misfit misfit; /* For UNDO_MISFIT. */
     /* The following fields are for UNDO_GOES_BACK. */
     unsigned from, to;
     bool skips;        /* 'previous' has failed, so 'to' is an earlier revision. */

@@ -3,6 +3,9 @@
 
 #include "raftstore/registry/releases/verdict.h"
 
+#include "base/cleanup.h"
+#include "raftstore/registry/successors.h"
+
 const char *release_verdict_to_string(enum release_verdict verdict)
 {
     static const char *const words[VERDICT_COUNT] = {
@@ -38,17 +41,35 @@ static enum release_verdict judge_rollout(const struct registry_release *release
     }
 }
 
+/* The unit whose history has the entry's revision: the entry's own, or else its successor. NULL: none has. */
+static const struct registry_unit *find_keeper(const struct registry *registry,
+                                               const struct registry_release *release,
+                                               const struct release_unit *entry)
+{
+    _cleanup_(freep) char *name = NULL;
+    const struct registry_unit *successor;
+    const struct registry_revision *revision;
+
+    if (release_revision(registry, release, entry) != NULL)
+        return registry_unit(registry, name_map_name(entry));
+    name = successor_other_name(name_map_name(entry));
+    successor = name != NULL ? registry_unit(registry, name) : NULL;
+    revision = successor != NULL ? registry_revision(successor, entry->revision) : NULL;
+    return revision != NULL && revision->release_id == release->id ? successor : NULL;
+}
+
 static struct release_outcome judge_unit(const struct registry *registry,
                                          const struct registry_release *release,
                                          const struct release_unit *entry)
 {
-    const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
-    const struct registry_revision *revision = release_revision(registry, release, entry), *last;
+    const struct registry_unit *unit = find_keeper(registry, release, entry);
+    const struct registry_revision *revision, *last;
 
     if (entry->revision == 0)
         return (struct release_outcome){VERDICT_DONE, name_map_name(entry), ""};
-    if (revision == NULL)
+    if (unit == NULL)
         return (struct release_outcome){VERDICT_UNKNOWN, NULL, ""};
+    revision = registry_revision(unit, entry->revision);
     last = revision_last_alike(unit, revision);
     if (release_was_rolled_back(unit, revision))
         return (struct release_outcome){VERDICT_ROLLED_BACK, unit->name, last->reason};

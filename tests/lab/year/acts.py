@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
 
 import updates
@@ -26,6 +27,7 @@ HOSTS = (*SITES, "leader", "primary")  # See Site.host().
 RELEASES = tuple(f"release {site}" for site in SITES)
 TIMER = "[Timer]\nOnCalendar={}\nAccuracySec=1s\n[X-Fleet]\nUpdateWatchSec=1s\n"
 HANDOVER_S = 6  # So long a change of the primary interrupts writes. Some succeed meanwhile, so four in a row do not end it.
+DIGEST_S = 20  # The period of the job of notes while an act watches it.
 POSTS = "upper/var/lib/private/posts"  # In Host.dir.
 JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
 CONNECT = "fleetctl run -q --like=postgres-admin connect"
@@ -136,6 +138,15 @@ def database_port_taken(host: Host) -> Iterator[None]:
     assert holds_within(SERVE_S, lambda: host.run(["ss", "-Hltn", "src 127.0.0.1:7000"]).stdout, 0.2)
     yield
     host.systemctl("stop", "squatter")
+
+
+def ask_neighbour(judge: Judge, command: Future[str]) -> list[bool]:
+    """Whether each request has succeeded, until the command has ended."""
+    results = []
+    while not command.done():
+        results.append(judge.site.get("notes", "/neighbour") is not None)
+        time.sleep(0.5)
+    return results
 
 
 # Releases.
@@ -343,6 +354,48 @@ def preview(judge: Judge) -> None:
     require_version(judge, "notes")
     judge.run("fleetctl destroy --purge pr-1/; rm notes/branch.yaml")
     require_version(judge, "notes")
+
+
+@act(overlaps=["change-leader"], seeds="13")
+def reschedule_in_compose(judge: Judge) -> None:
+    """The job has the new schedule at once, and then gets a release between two runs."""
+    def runs() -> list[tuple[int, str]]:
+        """The due time of each, in periods, and its version."""
+        return [(int(at) // DIGEST_S, version) for at, version in judge.site.get("notes", "/digests") or [] if at >= since]
+
+    path = "notes/compose.yaml"
+    text = (judge.site.files / path).read_text()
+    judge.site.write(path, text.replace("*:0/3", f"*:*:0/{DIGEST_S}"))
+    with judge.running(judge.site.prepare_release("notes", judge.site.good_version["notes"])):
+        judge.meanwhile()
+    since = (time.time() // DIGEST_S + 1) * DIGEST_S
+    judge.site.good_version["notes"] = judge.site.build("notes")
+    judge.run(judge.site.prepare_release("notes", judge.site.good_version["notes"]))
+    holds_within(3 * DIGEST_S, lambda: str(judge.site.good_version["notes"]) in dict(runs()).values())
+    seen, first = runs(), int(since) // DIGEST_S
+    judge.require(2, seen and seen[-1][1] == str(judge.site.good_version["notes"]), f"the job lacks the release: {seen}")
+    judge.require(2, [period for period, _ in seen] == list(range(first, first + len(seen))),
+                  f"the job has not run once in each period from {first} on: {seen}")
+    judge.site.write(path, text)
+    revert(judge, "notes")
+
+
+@act(overlaps=["change-leader"], seeds="23")
+def scale_in_compose(judge: Judge) -> None:
+    """The neighbour gets replicas, and loses them again. The site asks it all the time."""
+    path = "notes/compose.yaml"
+    text = (judge.site.files / path).read_text()
+    for count in (2, 1):
+        judge.site.write(path, text.replace("    image: ", f"    scale: {count}\n    image: ") if count > 1 else text)
+        with ThreadPoolExecutor() as pool:
+            applied = pool.submit(judge.site.shell, judge.site.prepare_release("notes", judge.site.good_version["notes"]))
+            asked = pool.submit(ask_neighbour, judge, applied)
+            if count > 1:
+                judge.meanwhile()
+        applied.result()
+        judge.require(2, all(asked.result()), f"with {count} as its replicas, requests to the neighbour fail: {asked.result()}")
+        running = [unit for unit, _ in judge.site.places() if unit.startswith("notes-neighbour")]
+        judge.require(2, len(running) == count, f"{running} run, and not {count} containers")
 
 
 # Passwords, certificates and alerts.

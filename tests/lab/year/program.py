@@ -5,6 +5,7 @@
                      GET /neighbour asks the Compose service of that name
     migrate TABLE    creates the tables
     report           records that this version has run; GET /reports lists these runs
+    digest           tells the Compose service web that this version has run; GET /digests lists these runs, with their times
 """
 
 from __future__ import annotations
@@ -93,6 +94,14 @@ def read(store: str) -> list[str]:
     return sqlite("SELECT name FROM posts") if store == "sqlite" else postgres(f"TABLE {store}")
 
 
+def digests(version: str) -> list[tuple[float, str]]:
+    """Adds a run of this version, unless it is empty."""
+    os.makedirs("/uploads/digests", exist_ok=True)
+    if version:
+        Path(f"/uploads/digests/{time.time()}").write_text(version)
+    return sorted((float(path.name), path.read_text()) for path in Path("/uploads/digests").iterdir())
+
+
 class Handler(http.server.BaseHTTPRequestHandler):
     def route(self) -> tuple[int, Any]:
         if FLAW == "redirect" and self.headers["X-Forwarded-Proto"] != "https":
@@ -112,6 +121,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return 200, json.load(urllib.request.urlopen("http://neighbour:8080/", timeout=TIMEOUT_S))
         if self.path == "/reports":
             return 200, postgres("SELECT version FROM reports ORDER BY at")
+        if self.path == "/digests":
+            return 200, digests(self.rfile.read(int(self.headers["Content-Length"] or 0)).decode())
         if self.command == "POST":
             for store in sys.argv[2:]:
                 write(store, self.path[1:])
@@ -168,5 +179,11 @@ def report() -> None:
     postgres("INSERT INTO reports VALUES (%s)", VERSION)
 
 
+def digest() -> None:
+    """A run during an outage of the site does not fail, so that it leaves no problem until the next one."""
+    with suppress(OSError):
+        urllib.request.urlopen("http://web:8080/digests", VERSION.encode(), TIMEOUT_S).read()
+
+
 if __name__ == "__main__":
-    {"serve": serve, "migrate": migrate, "report": report}[sys.argv[1]]()
+    {"serve": serve, "migrate": migrate, "report": report, "digest": digest}[sys.argv[1]]()

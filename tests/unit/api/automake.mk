@@ -31,6 +31,7 @@ API_TESTS = \
 	tests/unit/api/test-services \
 	tests/unit/api/test-small-files \
 	tests/unit/api/test-streams \
+	tests/unit/api/test-successors \
 	tests/unit/api/test-truth \
 	tests/unit/api/test-notices \
 	tests/unit/api/test-unit-changes \

@@ -181,6 +181,7 @@ static const struct fault faults[] = {
     {"stays-sticky", "--W--", X, STATE("x"), RUNS, .said = "is not sticky"},
     {"other-data", "--R--", X, STATE("x"), STATE("old"), .said = "would give it other data"},
     {"lost-additions", "--W--", X, STATE("x") MIRRORED, STATE("x"), .said = "its data loses its mirror"},
+    {"other-form", "--RR-", X, RUNS FLEET "X-ComposeChecksum=1\nX-ComposeScheduled=yes\n", RUNS FLEET "X-ComposeChecksum=2\n", .said = "OnCalendar was added or removed"},
     {"sticky-order", "RRRRR", X, STATE("x"), STATE("x") FLEET "UpdateOrder=start-first\n", .said = "stop-first"},
     {"mirror", "RRW-R", X, STATE("x"), STATE("x") MIRRORED "FailoverMaxLossSec=1min\n", .said = "needs three voters"},
     {"global-template", "RRRR-", XS, REPLICAS, RUNS FLEET "Global=yes\n", .said = "cannot become global"},

@@ -443,6 +443,31 @@ static void a_timer_waits_for_its_queued_job(void **state)
     world_done(&w);
 }
 
+/* systemd refuses to start a timer whose service it does not have. */
+static void a_timer_waits_for_its_finished_job(void **state)
+{
+    struct world w;
+    const char *name;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, "job.service", JOB, LAUNCHED);
+    name = placed_on(&w, "job.service");
+    assert_string_equal(name, "a");
+    job_ends(&w, "a", "job.service", FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
+    lets_go(&w, "a", "job.service");
+    assert_int_equal(registry_unit(w.registry, "job.service")->desired, UNIT_STATE_INACTIVE);
+    w.refuse_timer_jobs = true;
+    user_submits(&w, "job.timer", "[Timer]\nOnCalendar=hourly\n", LAUNCHED);
+    assert_false(is_assigned(&w, "a", "job.timer"));
+    assert_non_null(strstr(reason_of(&w, "job.timer"), "waiting for job.service"));
+    w.refuse_timer_jobs = false;
+    advance(&w, 2 * BEAT_MS);
+    name = placed_on(&w, "job.service");
+    assert_true(is_assigned(&w, name, "job.service") && is_assigned(&w, name, "job.timer"));
+    world_done(&w);
+}
+
 static void a_boot_repeats_no_start_by_hand(void **state)
 {
     for (unsigned has_run = 0; has_run < 2; has_run++) {
@@ -523,6 +548,7 @@ int main(void)
         cmocka_unit_test(a_timer_waits_for_a_job_that_cannot_follow_it),
         cmocka_unit_test(a_run_ends_before_its_service_follows_new_data),
         cmocka_unit_test(a_timer_waits_for_its_queued_job),
+        cmocka_unit_test(a_timer_waits_for_its_finished_job),
         cmocka_unit_test(a_boot_repeats_no_start_by_hand),
         cmocka_unit_test(a_job_stays_with_its_timer_after_a_start_by_hand),
     };

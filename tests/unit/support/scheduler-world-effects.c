@@ -340,6 +340,7 @@ static void do_propose(struct world *w, struct effect *effect)
         break;
     case PROPOSAL_ROLLOUTS: w->rollout_steps++; break;
     case PROPOSAL_REPLICAS: applied = !w->refuse_replicas; break;
+    case PROPOSAL_TIMER_JOBS: applied = !w->refuse_timer_jobs; break;
     default: break;
     }
     if (held != NULL)

@@ -108,6 +108,7 @@ struct world {
     uint64_t runs;             /* That have ended on any machine. */
     bool refuse_lease;         /* The next SetLease command is refused. */
     bool refuse_replicas;      /* PROPOSAL_REPLICAS is refused. */
+    bool refuse_timer_jobs;    /* PROPOSAL_TIMER_JOBS is refused. */
     bool refuse_marks;         /* PROPOSAL_MACHINES has no effect on the registry. */
     unsigned rollout_steps, schedules, shares, drops, logs, placements, moves, marks, leases, records,
         noted;                /* Effects since world_forget(). */

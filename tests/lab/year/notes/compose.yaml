@@ -20,4 +20,9 @@ services:
     image: REGISTRY/shop:1
     command: /usr/bin/python3 /program.py serve
     restart: always
+  digest:
+    build: .
+    command: /usr/bin/python3 /program.py digest
+    x-fleet:
+      OnCalendar: "*:0/3"
 volumes: {pages: {}}
