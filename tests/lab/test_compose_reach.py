@@ -12,7 +12,6 @@ from containers import Image, inside, podman
 from fleet import Cluster, install_names
 from lab import Host, Lab, wait_until
 from test_container_cluster import with_addresses
-from test_host_changes import SENDER
 from test_private_ports import assert_closed, reached, route_to, service_address, udp_echo, wait_open
 from test_restrictions import Client
 from test_versions import LEVEL_14, previous_build, wait_newest_level
@@ -156,34 +155,6 @@ def test_an_unnamed_port_serves_during_a_start_first_update(cluster: Cluster) ->
     assert set(inside(host, "shop-client", "cat /tmp/pages").splitlines()) == {"here"}
 
 
-@lab_test(tier="long", hosts=2, deadline_s=600)
-def test_a_udp_sender_that_keeps_its_port_reaches_each_new_container(cluster: Cluster) -> None:
-    """Only the image names the port. The kernels of both hosts track the flow, which never pauses."""
-    def wait_responses() -> None:
-        for log in logs:
-            size = log.stat().st_size
-            wait_until(lambda: log.stat().st_size > size + 3, 30, f"responses in {log}")
-
-    one, two = cluster.hosts
-    image = push(cluster)
-    shop = Project(cluster, "shop", {"far": on(one, image), "near": on(two, image), "stats": on(two, image)})
-    shop.apply(starts="far near stats")
-    for host in cluster.hosts:
-        rules = host.run(["nft", "list", "table", "ip", "fleet"]).stdout
-        assert re.search(r"udp dport (\{ )?5353\b", rules), f"before any lookup or packet:\n{rules}"
-    address, logs = service_address(one, "shop-stats"), [host.root / "run/responses" for host in cluster.hosts]
-    shop.run("fleetctl stop shop-stats")
-    for host, unit in ((one, "shop-far"), (two, "shop-near")):
-        host.write("/run/responses", "")
-        host.run(["systemd-run", "-q", *Client(host, unit).enter, "python3", "-c", SENDER, "/run/responses", address, "5353"])
-    for verb in ("start", "restart"):
-        shop.run(f"fleetctl {verb} shop-stats")
-        wait_responses()
-    shop.file["services"]["stats"]["environment"] = {"VERSION": "2"}
-    shop.apply(starts="stats")
-    wait_responses()
-
-
 @lab_test(tier="long", hosts=2, deadline_s=1800)
 def test_an_application_of_3_2_works_on_after_the_upgrade(lab: Lab) -> None:
     """Version 3.2.0 takes the port of db from a URL, and puts cache into a Podman network with its client."""
@@ -239,3 +210,14 @@ def test_an_application_of_3_2_works_on_after_the_upgrade(lab: Lab) -> None:
     shop.apply("--regenerate", starts="web queue cache")
     home = next(host for host in cluster.hosts if "systemd-shop-queue" in podman(host, "ps"))
     assert fetch(home, "shop-queue", "cache:6379") == fetch(two, "shop-db", "cache:6379") == "here"
+
+
+@lab_test(tier="long", hosts=2, deadline_s=600)
+def test_peers_whose_health_checks_need_each_other_start(cluster: Cluster) -> None:
+    """As the members of a search cluster do. Swarm cannot start them: moby issues 35451 and 36737."""
+    one, two = cluster.hosts
+    image = push(cluster)
+    Project(cluster, "peers", {
+        "a": on(one, image, 9300, healthcheck={"test": "wget -qO- -T 2 b:9300", "interval": "2s"}),
+        "b": on(two, image, 9300, healthcheck={"test": "wget -qO- -T 2 a:9300", "interval": "2s"}, expose=[9300]),
+    }).apply(starts="a b")
