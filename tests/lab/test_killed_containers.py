@@ -132,6 +132,7 @@ def test_a_container_starts_after_a_power_cut_has_damaged_podmans_lists(cluster:
     host.systemctl("restart", "fleetd.service")  # Undamaged lists stay.
     assert len(sh(host, f"ls {lists.format('*')}").split()) == 2
 
+    kept_container = sh(host, f"podman create {image}").strip()
     zero = "shred -n0 --zero --exact"
     for damage, damaged in ((zero, "containers"), ("truncate -s 50", "layers"), (zero, "*")):
         sh(host, f"{damage} {lists.format(damaged)}")
@@ -140,6 +141,8 @@ def test_a_container_starts_after_a_power_cut_has_damaged_podmans_lists(cluster:
         host.boot()
         wait_until(lambda: inside(host, DB, "cat /a/row"), 90, f"the container after damage to {damaged}",
                    accept=lambda text: text.strip() == "one")
+        directories = sh(host, "ls -d /var/lib/containers/storage/*-containers/*/ | xargs -n1 basename").split()
+        assert {*directories} == {kept_container, sh(host, "podman ps -q --no-trunc").strip()}, (damaged, directories)
 
     host.write("/etc/containers/storage.conf", '[storage]\n# graphroot = "/old"\n  graphroot = "/srv/a b"  # moved\n')
     texts = {"none": "[]", "one": '[{"names":["\u00e4"]}]', "indented": '[\n {"id":"a"}\n]\n',
