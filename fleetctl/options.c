@@ -859,6 +859,7 @@ void ctl_options_done(struct ctl_options *o)
     *o = (struct ctl_options){0};
 }
 
+    strlist_done(&o->avoided);
 void ctl_options_print_help(const char *names)
 {
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {

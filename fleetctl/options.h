@@ -164,6 +164,7 @@ struct ctl_options {
     uint64_t request_timeout_ms;
     uint64_t deadline_ms;         /* 0: see block_attempts. */
     bool given[OPTIONS_ROWS_MAX]; /* The rows of the options on the command line. */
+    struct strlist avoided;       /* No option: words that name machines through which no request may go. */
     struct strlist args;          /* The verb and its arguments. */
 };
 

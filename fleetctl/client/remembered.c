@@ -13,12 +13,15 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "units/file.h"
 
 #define SUFFIX          ".conf"
 #define PREFERRED       ".%s.host"
 #define SECTION         "Cluster"
+#define ID_DIGITS       32u
+#define ID_PREFIX_MIN   8u /* A shorter word may be a host name. */
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 /* Ends in a slash. The caller owns it. */
@@ -80,9 +83,10 @@ static int read_named(const char *name, struct remembered *ret, struct err *err)
         strlist_add(&ret->untrusted, option->value);
     UNIT_OPTION_FOREACH (option, file, SECTION, "Host")
         strlist_add(&ret->hosts, option->value);
-    if (ret->id[0] == '\0' || ret->hosts.count == 0)
-        return err_set(err, -EINVAL, "%s lacks ID= or Host= in [" SECTION "]: correct the file, or remove it",
-                       path);
+    UNIT_OPTION_FOREACH (option, file, SECTION, "Machine")
+        strlist_add(&ret->machines, option->value);
+    if (ret->id[0] == '\0')
+        return err_set(err, -EINVAL, "%s lacks ID= in [" SECTION "]: correct the file, or remove it", path);
     return 1;
 }
 
@@ -101,6 +105,86 @@ int remembered_read(const char *name, struct remembered *ret, struct err *err)
                    "several clusters are remembered (%s): choose one with --cluster=NAME or FLEETCTL_CLUSTER",
                    all);
 }
+
+/* ---- which machine a host is ---- */
+
+/* The host's item of cluster->machines, or NULL. */
+static const char *find_machine(const struct remembered *cluster, const char *host)
+{
+    for (size_t i = 0; i < cluster->machines.count; i++)
+        if (str_has_prefix(cluster->machines.items[i], host) &&
+            cluster->machines.items[i][strlen(host)] == ' ')
+            return cluster->machines.items[i];
+    return NULL;
+}
+
+/* Both words come from the host. */
+void remembered_identify(struct remembered *cluster, const char *host, const char *id, const char *hostname)
+{
+    _cleanup_(freep) char *before = xstrdup(find_machine(cluster, host) ?: "");
+
+    if (check_name(id, NULL) < 0)
+        return;
+    strlist_remove(&cluster->machines, before);
+    strlist_take(&cluster->machines,
+                 xasprintf("%s %s %s", host, id, check_name(hostname, NULL) == 0 ? hostname : "-"));
+}
+
+bool remembered_knows_machines(const struct remembered *cluster)
+{
+    for (size_t i = 0; i < cluster->hosts.count; i++)
+        if (find_machine(cluster, cluster->hosts.items[i]) == NULL)
+            return false;
+    return true;
+}
+
+static bool has_whole_id(const struct strlist *words)
+{
+    for (size_t i = 0; i < words->count; i++)
+        if (strlen(words->items[i]) == ID_DIGITS && strspn(words->items[i], "0123456789abcdef") == ID_DIGITS)
+            return true;
+    return false;
+}
+
+/* "node1" also names node1.example.com. */
+static bool names_host(const char *word, const char *host)
+{
+    const size_t size = strlen(word);
+
+    return size > 0 && strncasecmp(host, word, size) == 0 &&
+           (host[size] == '\0' || (host[size] == '.' && strspn(word, "0123456789.") < size));
+}
+
+static bool is_named(const struct remembered *cluster, const char *host, const struct strlist *words)
+{
+    _cleanup_(strlist_done) struct strlist record = {0};
+    _cleanup_(freep) char *address = ssh_host_of(host);
+    bool by_id = false, by_name = false;
+
+    strlist_add_split(&record, find_machine(cluster, host) ?: "", ' ');
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = words->items[i];
+
+        by_id |= record.count > 1 && strlen(word) >= ID_PREFIX_MIN && str_has_prefix(record.items[1], word);
+        by_name |= names_host(word, address) || (record.count > 2 && streq(word, record.items[2]));
+    }
+    return record.count > 1 && has_whole_id(words) ? by_id : by_id || by_name;
+}
+
+void remembered_remove(struct remembered *cluster, const struct strlist *words, struct strlist *removed)
+{
+    struct strlist *const lists[] = {&cluster->hosts, &cluster->untrusted};
+
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
+        for (size_t j = 0; j < lists[i]->count; j++)
+            if (is_named(cluster, lists[i]->items[j], words))
+                strlist_add(removed, lists[i]->items[j]);
+        for (size_t j = 0; j < removed->count; j++)
+            strlist_remove(lists[i], removed->items[j]);
+    }
+}
+
+/* ---- writing ---- */
 
 static int make_directories(char *path, struct err *err)
 {
@@ -156,6 +240,13 @@ int remembered_write(const struct remembered *cluster, struct err *err)
         unit_file_add(file, SECTION, cluster->id != NULL ? "Host" : "CreatingOn", cluster->hosts.items[i]);
     for (size_t i = 0; i < cluster->untrusted.count; i++)
         unit_file_add(file, SECTION, "UntrustedHost", cluster->untrusted.items[i]);
+    for (size_t i = 0; i < cluster->machines.count; i++) {
+        _cleanup_(freep) char *host =
+            xstrndup(cluster->machines.items[i], strcspn(cluster->machines.items[i], " "));
+
+        if (strlist_has(&cluster->hosts, host) || strlist_has(&cluster->untrusted, host))
+            unit_file_add(file, SECTION, "Machine", cluster->machines.items[i]);
+    }
     r = check_name(cluster->name, err) ?: unit_file_check(file, err);
     if (r < 0)
         return r;
@@ -194,5 +285,6 @@ void remembered_done(struct remembered *cluster)
     free(cluster->id);
     strlist_done(&cluster->hosts);
     strlist_done(&cluster->untrusted);
+    strlist_done(&cluster->machines);
     *cluster = (struct remembered){0};
 }

@@ -12,6 +12,7 @@ struct remembered {
     char *id;             /* "cluster" of GET /status. NULL: setup was about to create it on the only host. */
     struct strlist hosts; /* Each is [USER@]HOST[:PORT], for ssh. */
     struct strlist untrusted; /* Further hosts, through which no command may go. */
+    struct strlist machines;  /* "HOST ID HOSTNAME" for each of these hosts that setup has reached. */
 };
 
 /* Reads the cluster 'name', or the only one if 'name' is NULL. Returns 1, or 0 if there is no such file.
@@ -26,6 +27,17 @@ int remembered_lock(struct err *err);
 
 /* Creates or replaces the file atomically. */
 int remembered_write(const struct remembered *cluster, struct err *err);
+
+/* Records which machine a host is, in place of what was known. */
+void remembered_identify(struct remembered *cluster, const char *host, const char *id, const char *hostname);
+
+/* Whether each host's machine is recorded. */
+bool remembered_knows_machines(const struct remembered *cluster);
+
+/* Takes out the hosts that one of the words names, and appends them to 'removed'. A word is a machine's ID,
+ * its beginning, a host name or an address. If a word is a whole ID, only IDs count for a recorded machine:
+ * its successor may have its name. */
+void remembered_remove(struct remembered *cluster, const struct strlist *words, struct strlist *removed);
 
 /* Stores the host that later commands try first. It is only a hint, so errors are ignored. */
 void remembered_prefer(const char *name, const char *host);

@@ -32,6 +32,17 @@ static bool has_fleetd(void)
     return false;
 }
 
+/* The last host is used even if it should be avoided, so that it can be removed. */
+static void avoid_hosts(struct remembered *cluster, const struct strlist *words)
+{
+    _cleanup_(strlist_done) struct strlist all = {0}, removed = {0};
+
+    strlist_copy(&all, &cluster->hosts);
+    remembered_remove(cluster, words, &removed);
+    if (cluster->hosts.count == 0)
+        strlist_copy(&cluster->hosts, &all);
+}
+
 /* Without a tunnel, *ret has no hosts. */
 static int find_hosts(const struct ctl_options *o, struct remembered *ret, struct err *err)
 {
@@ -40,6 +51,7 @@ static int find_hosts(const struct ctl_options *o, struct remembered *ret, struc
 
     if (o->tunnel != NULL && o->tunnel[0] != '\0') {
         strlist_add_split(&ret->hosts, o->tunnel, ',');
+        avoid_hosts(ret, &o->avoided);
         return ret->hosts.count > 0 ? 0 : err_set(err, -EINVAL, "--tunnel: \"%s\" has no host", o->tunnel);
     }
     if (names_address(o) || (o->cluster == NULL && has_fleetd()))
@@ -48,8 +60,15 @@ static int find_hosts(const struct ctl_options *o, struct remembered *ret, struc
     if (r > 0 && ret->id == NULL)
         return err_set(err, -EINVAL, "the setup of the cluster \"%s\" has not ended: repeat fleetctl setup",
                        ret->name);
-    if (r > 0)
+    if (r > 0 && ret->hosts.count == 0)
+        return err_set(
+            err, -EINVAL,
+            "no host of the cluster \"%s\" is remembered: name one with fleetctl setup --cluster=%s HOST",
+            ret->name, ret->name);
+    if (r > 0) {
         remembered_sort(ret);
+        avoid_hosts(ret, &o->avoided);
+    }
     if (r != 0 || o->cluster == NULL)
         return r;
     path = remembered_path(o->cluster);

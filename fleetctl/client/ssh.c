@@ -91,6 +91,14 @@ static bool split_host(char *text, const char **ret_host, const char **ret_port)
            (*ret_port == NULL || is_port(*ret_port));
 }
 
+char *ssh_host_of(const char *destination)
+{
+    const char *at = strrchr(destination, '@'), *host, *port;
+    _cleanup_(freep) char *rest = xstrdup(at != NULL ? at + 1 : destination);
+
+    return xstrdup(split_host(rest, &host, &port) ? host : "");
+}
+
 /* ---- words ---- */
 
 static void add_option(struct strlist *argv, const char *option)

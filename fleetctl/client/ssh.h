@@ -21,5 +21,8 @@ int ssh_add_words(const struct ctl_options *o, const char *const *extra, const c
  * caller owns *ret. Fails like ssh_add_words(). */
 int ssh_proxy_option(const struct ctl_options *o, const char *tunnel, char **ret, struct err *err);
 
+/* The host of such a destination; "" if it is invalid. The caller owns it. */
+char *ssh_host_of(const char *destination);
+
 /* Returns 's' as one word of a POSIX shell, quoted only if necessary. The caller owns it. */
 char *ssh_quote(const char *s);

@@ -71,8 +71,9 @@ static int listen_unseen(struct tunnel *t, struct err *err)
 int tunnel_new(const struct ctl_options *o, const struct endpoint *endpoint, struct tunnel **ret,
                struct err *err)
 {
-    /* Disable the user's settings for logins: a terminal, forwardings, a command. */
+    /* Disable the user's settings for logins: a terminal, the agent, forwardings, a command. */
     const char *const words[] = {"-T",
+                                 "-a",
                                  "-o",
                                  "ClearAllForwardings=yes",
                                  "-o",

@@ -91,6 +91,9 @@ bool setup_remember(struct setup *s, const struct survey *contact)
             strlist_add(&s->latest[i] != contact && is_untrusted(s, i, contact) ? &s->cluster.untrusted
                                                                                 : &s->cluster.hosts,
                         s->destinations.items[i]);
+    for (size_t i = 0; i < s->count; i++)
+        if (s->hosts[i].responds)
+            remembered_identify(&s->cluster, s->destinations.items[i], s->hosts[i].id, s->hosts[i].hostname);
     if (remembered_write(&s->cluster, &err) >= 0)
         return true;
     print_error("Cannot remember the cluster: %s", err.text);

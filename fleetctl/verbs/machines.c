@@ -3,10 +3,12 @@
  * machines. */
 #include <config.h>
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/client/remembered.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/output/output.h"
@@ -180,12 +182,90 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
     return CTL_EXIT_DONE;
 }
 
+/* A machine that is being removed may be compromised, and could pretend its removal. So further requests go
+ * through other hosts than those that the words name. */
+static int avoid_machines(struct ctl *ctl, const struct strlist *words)
+{
+    struct ctl_api *api = NULL;
+    struct err err = {0};
+    int r;
+
+    strlist_copy(&ctl->options.avoided, words);
+    r = ctl_api_new(&ctl->options, &api, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Unable to initialize client");
+    ctl_api_free(ctl->api);
+    ctl->api = api;
+    return CTL_EXIT_DONE;
+}
+
+static void add_names(struct ctl *ctl, const char *id, struct strlist *words)
+{
+    const json_t *machine = ctl_machine(ctl, id);
+
+    strlist_add(words, id);
+    strlist_add(words, ctl_api_text(machine, "hostname"));
+    strlist_add(words, ctl_api_text(machine, "primaryIP"));
+}
+
+static int forget_in(struct remembered *cluster, const struct strlist *words, const char *legend)
+{
+    _cleanup_(strlist_done) struct strlist removed = {0};
+    _cleanup_(freep) char *path = remembered_path(cluster->name), *hosts = NULL;
+    struct err err = {0};
+
+    remembered_remove(cluster, words, &removed);
+    hosts = strlist_join(&removed, " and ");
+    if (removed.count == 0 && !remembered_knows_machines(cluster))
+        print_warning("if a Host= in %s leads to %s, delete that line: commands would still go through it",
+                      path, legend);
+    else if (removed.count > 0 && remembered_write(cluster, &err) < 0)
+        return ctl_fail(&err, -EIO, "Commands still go through %s", hosts);
+    else if (removed.count > 0)
+        print_error("Removed %s from %s. Do the same on each other computer that remembers the cluster",
+                    hosts, path);
+    return CTL_EXIT_DONE;
+}
+
+/* Takes the machine out of each remembered cluster with this ID, also if this command has not used one. */
+static int forget_machine(const char *cluster_id, const struct strlist *words, const char *legend)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    int code = CTL_EXIT_DONE;
+
+    remembered_list(&names);
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(remembered_done) struct remembered cluster = {0};
+
+        if (remembered_read(names.items[i], &cluster, NULL) > 0 && cluster.id != NULL &&
+            streq(cluster.id, cluster_id))
+            code = forget_in(&cluster, words, legend) ?: code;
+    }
+    return code;
+}
+
+/* Finds the machines and the cluster's ID, through hosts that stay. */
+static int prepare_removal(struct ctl *ctl, const struct strlist *args, json_t *ids, json_t **ret_status)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    struct err err = {0};
+    int r = avoid_machines(ctl, args) ?: machine_read_ids(ctl, args, ids);
+
+    JSON_FOREACH (id, ids)
+        add_names(ctl, json_string_value(id), &words);
+    r = r ?: avoid_machines(ctl, &words);
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_api_call(ctl->api, "GET", "status", NULL, 0, ret_status, &err);
+    return r < 0 && r != -ENOENT ? ctl_fail(&err, r, "Error removing machines") : CTL_EXIT_DONE;
+}
+
 /* Removes one machine after the other: an obstacle for one does not stop the others. */
 int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *ids = json_array();
+    _cleanup_(json_decrefp) json_t *ids = json_array(), *status = NULL;
     bool has_removed = false;
-    int code = machine_read_ids(ctl, args, ids);
+    int code = prepare_removal(ctl, args, ids, &status);
 
     if (code != CTL_EXIT_DONE)
         return code;
@@ -193,6 +273,7 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
         _cleanup_(freep) char *legend = ctl_machine_name(ctl, json_string_value(id), NULL);
         _cleanup_(freep) char *path =
             xasprintf("machines/%s%s", json_string_value(id), ctl->options.force ? "?force=yes" : "");
+        _cleanup_(strlist_done) struct strlist words = {0};
         struct err err = {0};
         int r = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &err);
 
@@ -202,6 +283,8 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
         }
         print_line("Machine %s removed", legend);
         fflush(stdout);
+        add_names(ctl, json_string_value(id), &words);
+        code = forget_machine(ctl_api_text(status, "cluster"), &words, legend) ?: code;
         print_stranded(ctl, json_string_value(id));
         has_removed = true;
     }

@@ -70,6 +70,36 @@ def test_laptop_chooses_a_remembered_cluster(b: Bench) -> None:
     assert len(ssh.calls()) == 2, ssh.calls()
 
 
+def test_laptop_forgets_a_removed_machine(b: Bench) -> None:
+    first, second = "a" * 32, "b" * 32
+    ssh = Ssh(b, XDG_CONFIG_HOME=b.folder)
+    path = Path(b.folder, "fleet/clusters/prod.conf")
+    other = "[Cluster]\nID=bb\nHost=node1\n"
+    b.file("fleet/clusters/other.conf", other)
+    b.fake.on("GET", "/status", json={"cluster": "aa", "session": True})
+    b.fake.on("GET", "/machines", json={"machines": [{"id": first, "hostname": "node1", "primaryIP": "10.0.0.1"},
+                                                     {"id": second, "hostname": "node2", "primaryIP": "10.0.0.2"}]})
+    b.fake.on("DELETE", f"/machines/{first}", status=204)
+    both = f"Machine=alias {first} node1\nMachine=two {second} node2\n"
+    for lines, word, left, text in (
+            ("Host=root@node1:22\nHost=two\n", "node1", "Host=two\n", "Removed root@node1:22 from"),
+            ("Host=two\nHost=NODE1.example.com\nHost=node10\n", first[:8], "Host=two\nHost=node10\n", "Removed NODE1.example"),
+            ("Host=10.0.0.10\nUntrustedHost=10.0.0.1\n", "node1", "Host=10.0.0.10\n", "Removed 10.0.0.1 from"),
+            ("Host=alias\nHost=two\n" + both, "node1", f"Host=two\nMachine=two {second} node2\n", "Removed alias from"),
+            (f"Host=node1\nMachine=node1 {second} node1\n", first, None, ""),  # Its successor has its name.
+            ("Host=alias\nHost=two\n", "node1", None, "leads to node1, delete that line"),
+            ("Host=node1\n", "node1", "", "Removed node1 from")):
+        path.write_text("[Cluster]\nID=aa\n" + lines)
+        b.expect(["remove-machine", word], 0, "Machine node1 removed\n", [text] if text else "", env=ssh.env)
+        assert path.read_text() == "[Cluster]\nID=aa\n" + (lines if left is None else left), (lines, path.read_text())
+    b.expect(["--cluster=prod", "status"], 1, "", ["no host of the cluster"], env=ssh.env)
+    assert Path(b.folder, "fleet/clusters/other.conf").read_text() == other
+
+    path.write_text("[Cluster]\nID=aa\nHost=alias\nHost=two\n" + both)
+    b.expect(["--cluster=prod", "remove-machine", "node1"], 1, "", ["to two failed"], env=dict(ssh.env, SSH_FAILS="1"))
+    assert ssh.calls() and all("alias" not in call for call in ssh.calls()) and "alias" in path.read_text(), ssh.calls()
+
+
 def test_laptop_add_writes_settings(b: Bench) -> None:
     env = begin(b, 'MAIL=old\n# Mine.\nMAIL="two\nlines"\nTERMS=yes')
     path = Path(b.folder, "hello/hello.env")

@@ -249,7 +249,7 @@ def test_tunnel_to_a_socket(b: Bench) -> None:
     ssh = Ssh(b)
     b.file("a.service", SERVICE)
     b.expect(["--tunnel", "gate:2222", "start", "a"], 0, ["Unit a.service launched"], "", env=ssh.env)
-    assert ssh.calls() == [["-p", "2222", "-T", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none", "gate",
+    assert ssh.calls() == [["-p", "2222", "-T", "-a", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none", "gate",
                             "--", "fleetctl fd-forward " + b.socket]], ssh.calls()
     assert len(b.fake.log) >= 3  # Several requests, one connection.
     b.expect(["cat", "a"], 0, SERVICE, "", env=dict(ssh.env, FLEETCTL_TUNNEL="gate", FLEETCTL_SSH_USERNAME="core",

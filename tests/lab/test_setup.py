@@ -236,6 +236,7 @@ def test_no_command_goes_through_an_untrusted_member(lab: Lab) -> None:
     assert "\nUntrustedHost=admin@node3\n" in laptop(lab, "cat .config/fleet/clusters/default.conf")
     assert WHOLE in laptop(lab, "fleetctl promote node3; fleetctl setup admin@node3")
     assert "Untrusted" not in laptop(lab, "cat .config/fleet/clusters/default.conf")
+    assert re.search(r"\nMachine=admin@node3 [0-9a-f]{32} node3\n", laptop(lab, "cat .config/fleet/clusters/default.conf"))
 
 
 def interrupt_each_step(lab: Lab, interrupt: Callable[[Lab, str, str], None]) -> None:
