@@ -226,8 +226,11 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/releases/summary.c fleetctl/releases/summary.h \
 	fleetctl/releases/undo.c fleetctl/releases/undo.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
+	fleetctl/run/container.c fleetctl/run/container.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \
+	fleetctl/run/like.c fleetctl/run/like.h \
 	fleetctl/run/machines.c fleetctl/run/machines.h \
+	fleetctl/run/model.c fleetctl/run/model.h \
 	fleetctl/run/output.c fleetctl/run/output.h \
 	fleetctl/run/pipe.c fleetctl/run/pipe.h \
 	fleetctl/run/pipe_stream.c fleetctl/run/pipe_stream.h \
@@ -243,7 +246,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/setup/setup.c \
 	fleetctl/setup/survey.c fleetctl/setup/survey.h \
 	fleetctl/setup/verdict.c \
-	fleetctl/streams/exec.c \
+	fleetctl/streams/exec.c fleetctl/streams/exec.h \
 	fleetctl/streams/port_forward.c \
 	fleetctl/streams/stream.c fleetctl/streams/stream.h \
 	fleetctl/verbs/apply.c \

@@ -235,6 +235,8 @@ static const struct row {
     {"force", 0, BOOL, FIELD(force), NULL, "continue without the unreachable machines",
      .variant = "rotate-authority"},
     {"force", 0, BOOL, FIELD(force), NULL,
+     "use the volumes of --like although it runs, or has its data on another machine", .variant = "run"},
+    {"force", 0, BOOL, FIELD(force), NULL,
      "remove running replicas although the remaining ones are not active", .variant = "scale"},
     {"force", 0, BOOL, FIELD(force), NULL,
      "store an empty value, or passwords or a certificate that the proxies cannot use",
@@ -246,7 +248,10 @@ static const struct row {
      .variant = "cluster"},
     {"pipe", 'P', BOOL, FIELD(run.pipe), NULL,
      "like --wait, but pass input, output and errors byte for byte"},
-    {"like", 0, TEXT, FIELD(run.like), "UNIT", "use the settings, files and credentials of this service"},
+    {"like", 0, TEXT, FIELD(run.like), "UNIT",
+     "use the settings, files and credentials of this service or container"},
+    {"entrypoint", 0, TEXT, FIELD(run.entrypoint), "COMMAND",
+     "replace the container's entry point; may be empty"},
     {"all", 0, BOOL, FIELD(all), NULL, "run on every machine that fits, and wait", .variant = "run"},
     {"unit", 'u', LIST, FIELD(units), "NAME", "set the unit name (default run-RANDOM)", .variant = "run"},
     {"property", 'p', LIST, FIELD(properties), "NAME=VALUE",
@@ -854,12 +859,12 @@ void ctl_options_done(struct ctl_options *o)
             strlist_done(field);
     }
     strlist_done(&o->args);
+    strlist_done(&o->avoided);
     strlist_done(&o->machines);
     strlist_done(&o->shared);
     *o = (struct ctl_options){0};
 }
 
-    strlist_done(&o->avoided);
 void ctl_options_print_help(const char *names)
 {
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {

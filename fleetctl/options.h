@@ -53,7 +53,7 @@ enum output_mode {
 /* Of "run"; the texts are NULL if they are not given. */
 struct run_options {
     bool wait, pipe, keep, collect, same_dir;
-    char *description, *slice, *uid, *gid, *nice, *working_directory, *like;
+    char *description, *slice, *uid, *gid, *nice, *working_directory, *like, *entrypoint;
     struct strlist environment; /* NAME or NAME=VALUE. */
     int times, parallel;        /* -1: not given. */
     const char *farewell; /* No option: replaces the message that a broken pipe has stopped the command. */

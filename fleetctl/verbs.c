@@ -358,13 +358,16 @@ const struct verb verbs[] = {
     {"run", VERBS_JOBS, "COMMAND [ARGUMENT...]", "Run a command on a machine of the cluster",
      "Like systemd-run(1), but the cluster chooses the machine. With --wait, prints the command's output and "
      "exits with its status; 125 means that fleetctl itself failed. Without a command, --wait --unit=NAME "
-     "waits for a command that was started earlier. Use --pipe for binary or secret data. Arguments, "
+     "waits for a command that was started earlier. --like=CONTAINER runs it in a new container, as "
+     "\"docker compose run\" does. Use --pipe for binary or secret data. Arguments, "
      "variables and, without --pipe, standard input are public: all users of the machine and all viewers can "
      "read them.",
      0, ANY, NULL,
-     "wait pipe like all:run unit:run property:run setenv description uid gid nice slice working-directory "
+     "wait pipe like entrypoint tty interactive force:run all:run unit:run property:run setenv description "
+     "uid gid nice slice working-directory "
      "same-dir times parallel keep collect quiet no-block deadline machine full",
-     .run = verb_run_command, .examples = {"run --wait --like=web@ env"}},
+     .run = verb_run_command,
+     .examples = {"run --like=shop-web manage migrate", "run -t --like=shop-web --entrypoint= sh"}},
     {"scale", VERBS_UPDATES, "NAME@=NUMBER...", "Set the number of replicas of templates",
      "The cluster keeps NUMBER instances of the template: NAME@1, NAME@2 and so on. The number applies until "
      "the Replicas= line of the unit file changes. A pattern in place of NAME@ matches templates that have "

@@ -12,6 +12,7 @@ programs_libprograms_a_SOURCES = \
 libexec_PROGRAMS += fleetd/fleet-health
 fleetd_fleet_health_SOURCES = \
 	programs/health/checker.c \
+	programs/health/console.c programs/health/console.h \
 	programs/health/signal_trial.c programs/health/signal_trial.h \
 	programs/health/start_checks.c programs/health/start_checks.h
 fleetd_fleet_health_LDADD = programs/libprograms.a fleetd/agent/libagent.a units/libunits.a base/libbase.a

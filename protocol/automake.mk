@@ -18,6 +18,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/service_ranges.c protocol/service_ranges.h \
 	protocol/metrics_port.h \
 	protocol/pipe.h \
+	protocol/console.h \
 	protocol/container_trial.h \
 	protocol/port_check.h \
 	protocol/unit_log.c protocol/unit_log.h \

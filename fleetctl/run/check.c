@@ -81,6 +81,19 @@ static int judge(char *messages, const char *path, const char *text, struct err 
     return 0;
 }
 
+/* Of a container, systemd knows neither the own sections nor the command. The caller owns the text. */
+static char *service_text(const struct unit_file *file)
+{
+    _cleanup_(unit_file_freep) struct unit_file *service = unit_file_new();
+
+    UNIT_OPTION_FOREACH (option, file, NULL, NULL)
+        if (streq(option->section, "Unit") || streq(option->section, "Service"))
+            unit_file_add(service, option->section, option->name, option->value);
+    if (unit_file_get(service, "Service", "ExecStart") == NULL)
+        unit_file_add(service, "Service", "ExecStart", "/bin/true");
+    return unit_file_serialize(service, NULL);
+}
+
 int run_check(const struct unit_file *file, struct err *err)
 {
     char directory[] = "/tmp/fleetctl.XXXXXX";
@@ -91,7 +104,7 @@ int run_check(const struct unit_file *file, struct err *err)
     if (mkdtemp(directory) == NULL)
         return 0;
     path = xasprintf("%s/run.service", directory);
-    text = unit_file_serialize(file, NULL);
+    text = service_text(file);
     f = fopen(path, "we");
     if (f != NULL) {
         fputs(text, f);

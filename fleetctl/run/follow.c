@@ -20,6 +20,7 @@
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_reasons.h"
+#include "protocol/console.h"
 #include "protocol/limits.h"
 
 #define FIRST_NOTE_MS  3000 /* Then it says what a job waits for. */
@@ -52,6 +53,7 @@ struct follow {
     bool has_foreign; /* say_foreign() has printed its message. */
     bool has_deleted; /* The same for say_deleted(). */
     bool has_doubt;   /* A line that was left out may be the job's own. */
+    bool is_ready;    /* The console has said so. */
     unsigned quick;   /* Answers without news since the last one that had some. */
 };
 
@@ -363,8 +365,12 @@ static void take_answer(struct follow *f, const json_t *reply)
 {
     const bool more = ctl_api_flag(reply, "more");
 
-    JSON_FOREACH (item, json_object_get(reply, "entries"))
-        print_entry(f, item);
+    JSON_FOREACH (item, json_object_get(reply, "entries")) {
+        if (f->run->is_console && streq(ctl_api_text(item, "MESSAGE"), CONSOLE_READY))
+            f->is_ready = true;
+        else
+            print_entry(f, item);
+    }
     fflush(stdout);
     JSON_FOREACH (item, json_object_get(reply, "machines")) {
         say_silent(f, item);
@@ -503,11 +509,13 @@ static int sum_up(const struct follow *f)
     return f->failed_count > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }
 
-/* The jobs have not ended. A pipe cannot be attached to again, so its job is not wanted any more. */
+/* The jobs have not ended. A pipe or a console cannot be attached to again, so its job is not wanted any
+ * more. */
 static int stop_waiting(const struct follow *f, int why, const struct err *err, enum run_fate *ret_fate)
 {
     /* In a pipeline, SIGPIPE would end the command, too. */
-    const bool unwanted = f->run->pipe != NULL || (why == -EPIPE && f->run->ctl->options.run.pipe);
+    const bool unwanted =
+        f->run->pipe != NULL || f->run->is_console || (why == -EPIPE && f->run->ctl->options.run.pipe);
 
     switch (why) {
     case -ETIME: print_error("No longer waiting: --deadline was reached."); break;
@@ -542,6 +550,10 @@ static int follow_all(struct follow *f, enum run_fate *ret_fate)
             r = -EPIPE;
         if (r < 0)
             return stop_waiting(f, r, &err, ret_fate);
+        if (f->is_ready && f->left.count > 0) {
+            *ret_fate = RUN_READY;
+            return CTL_EXIT_DONE;
+        }
     }
     *ret_fate = RUN_ENDED;
     code = f->several ? sum_up(f) : f->code;
@@ -582,7 +594,7 @@ int run_follow(const struct run_follow *run, enum run_fate *ret_fate)
     signal(SIGPIPE, SIG_IGN); /* stop_waiting() says what becomes of the jobs. */
     strlist_copy(&f.left, run->jobs);
     interrupt_begin(&interrupt, run->ctl->api);
-    if (run->pipe != NULL) {
+    if (run->pipe != NULL || run->is_console) {
         end_wait_on(SIGTERM);
         end_wait_on(SIGHUP);
     }

@@ -30,11 +30,13 @@ struct run_follow {
     const struct run_launch *launch;
     bool per_machine;      /* The jobs are those of machines.h, and 'unit' is not stored. */
     struct run_pipe *pipe; /* Has the job's streams; NULL: the output is in the journals. */
+    bool is_console;       /* The job only waits for a terminal (protocol/console.h). */
 };
 
 enum run_fate {
     RUN_GOES_ON,
     RUN_ENDED,
+    RUN_READY,    /* The console waits. */
     RUN_UNWANTED, /* The caller must stop the jobs: their output has no reader any more. */
 };
 

@@ -9,6 +9,7 @@
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/run/container.h"
 #include "fleetctl/run/output.h"
 
 /* --parallel only makes jobs wait. */
@@ -18,7 +19,7 @@ static bool is_parallel(const struct unit_option *option)
 }
 
 /* The probe is no job: a machine that is busy with other jobs still fits, and the job waits there. */
-static json_t *probe_options(const struct unit_file *file)
+static json_t *probe_options(const char *name, const struct unit_file *file)
 {
     static const char *const left_out[] = {"RunOnce", "RemoveAfterSec", "MachineID", "StandardInputData"};
     _cleanup_(unit_file_freep) struct unit_file *probe = unit_file_new();
@@ -26,17 +27,19 @@ static json_t *probe_options(const struct unit_file *file)
     for (size_t i = 0; i < file->count; i++)
         if (STR_INDEX(left_out, file->options[i].name) < 0 && !is_parallel(&file->options[i]))
             unit_file_add(probe, file->options[i].section, file->options[i].name, file->options[i].value);
+    if (quadlet_stored_name(probe) != NULL)
+        run_container_name(probe, name);
     return cluster_units_write_options(probe);
 }
 
 static int explain(struct ctl *ctl, const char *probe, const struct unit_file *file, json_t **ret,
                    struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *create =
-                                       json_pack("[{s:s, s:s, s:b, s:o}]", "name", probe, "desiredState",
-                                                 "inactive", "ifAbsent", 1, "options", probe_options(file)),
-                                   *destroy = json_pack("[{s:s, s:b}]", "name", probe, "destroy", 1),
-                                   *generations = json_object();
+    _cleanup_(json_decrefp)
+        json_t *create = json_pack("[{s:s, s:s, s:b, s:o}]", "name", probe, "desiredState", "inactive",
+                                   "ifAbsent", 1, "options", probe_options(probe, file)),
+               *destroy = json_pack("[{s:s, s:b}]", "name", probe, "destroy", 1),
+               *generations = json_object();
     int r = change_post(ctl->api, create, generations, err);
 
     if (r < 0)

@@ -14,13 +14,13 @@
 #include "fleetctl/changes/local_files.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/run/container.h"
 #include "protocol/base64.h"
 #include "protocol/pipe.h"
 #include "units/dynamic_user.h"
 #include "units/exec_line.h"
-#include "units/files/manifest.h"
-#include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/names.h"
 #include "units/systemd_option.h"
 #include "units/warnings.h"
 
@@ -124,7 +124,7 @@ static const char *conflict_of(const struct run_unit *run, const char *name, con
 /* Returns the section in "Service.Name", and moves *name behind it; NULL: the name has none. */
 static const char *take_section(const char **name)
 {
-    static const char *const sections[] = {"Unit", "Service", "X-Fleet"};
+    static const char *const sections[] = {"Unit", "Service", "Container", "X-Fleet"};
 
     for (size_t i = 0; i < ARRAY_SIZE(sections); i++) {
         const size_t size = strlen(sections[i]);
@@ -159,6 +159,8 @@ static int add_property(struct unit_file *file, const struct run_unit *run, cons
         return err_set(err, -EINVAL, "%s has more than one line", name);
     if (strchr(name, '.') != NULL)
         return err_set(err, -EINVAL, "%s: the section must be Unit, Service or X-Fleet", property);
+    if (section != NULL && streq(section, "Container") && quadlet_stored_name(file) == NULL)
+        return err_set(err, -EINVAL, "%s: the section Container needs --like with a container", property);
     why = conflict_of(run, name, value);
     if (why != NULL)
         return err_set(err, -EINVAL, "%s: %s", property, why);
@@ -180,30 +182,23 @@ static void add_text(struct unit_file *file, const char *name, const char *value
         unit_file_add(file, "Service", name, escaped);
 }
 
-static int add_environment(struct unit_file *file, const struct strlist *variables, struct err *err)
+/* Appends NAME=VALUE for each --setenv. */
+static int read_variables(const struct strlist *given, struct strlist *ret, struct err *err)
 {
-    for (size_t i = 0; i < variables->count; i++) {
-        const char *text = variables->items[i];
+    for (size_t i = 0; i < given->count; i++) {
+        const char *text = given->items[i];
         const char *value = strchr(text, '=') == NULL ? getenv(text) : NULL;
-        _cleanup_(freep) char *pair = value != NULL ? xasprintf("%s=%s", text, value) : xstrdup(text),
-                              *quoted = NULL;
 
-        if (strchr(pair, '=') == NULL)
+        if (value == NULL && strchr(text, '=') == NULL)
             return err_set(err, -EINVAL, "--setenv=%s: the variable is not set here; add =VALUE", text);
-        quoted = exec_line_quote(pair, false);
-        unit_file_add(file, "Service", "Environment", quoted);
+        strlist_take(ret, value != NULL ? xasprintf("%s=%s", text, value) : xstrdup(text));
     }
     return 0;
 }
 
-static int add_directory(struct unit_file *file, const struct run_options *o, struct err *err)
+static bool is_container(const struct run_unit *run)
 {
-    _cleanup_(freep) char *here = o->same_dir ? getcwd(NULL, 0) : NULL;
-
-    if (o->same_dir && here == NULL)
-        return err_set(err, -errno, "--same-dir: %s", strerror(errno));
-    add_text(file, "WorkingDirectory", o->working_directory != NULL ? o->working_directory : here);
-    return 0;
+    return run->model != NULL && run_model_is_container(run->model);
 }
 
 /* The command as for a shell, unless --description is given. */
@@ -218,6 +213,8 @@ static void add_description(struct unit_file *file, const struct run_unit *run)
 
         strbuf_addf(&text, "%s%s", i > 0 ? " " : "", word);
     }
+    if (run->command->count == 0)
+        strbuf_addf(&text, "The command of %s", run->model->name);
     plain = utf8_plain(o->description != NULL ? o->description : text.text, DESCRIPTION_MAX);
     escaped = exec_line_escape(plain, run_unit_is_array(run->options));
     /* A backslash at the end would join the next line. */
@@ -275,68 +272,6 @@ static void add_pipe(struct unit_file *file, const struct run_unit *run)
     add_formatted(file, "Service", "StandardError", xasprintf("file:" PIPE_DIRECTORY "/%s/stderr", id));
 }
 
-/* Whether a job with --like gets this option of the model. It gets none about the model's commands, its life
- * or its output. The end of the job would remove a shared RuntimeDirectory=. */
-static bool is_inherited(const struct unit_option *option)
-{
-    static const char *const own_prefixes[] = {"BusName",
-                                               "ExecCondition",
-                                               "ExecReload",
-                                               "ExecStart",
-                                               "ExecStop",
-                                               "ExitType",
-                                               "FileDescriptorStore",
-                                               "KillMode",
-                                               "Log",
-                                               "NotifyAccess",
-                                               "OpenFile",
-                                               "PIDFile",
-                                               "ReloadSignal",
-                                               "RemainAfterExit",
-                                               "Restart",
-                                               "Runtime",
-                                               "Sockets",
-                                               "Standard",
-                                               "SuccessExitStatus",
-                                               "Syslog",
-                                               "TTY",
-                                               "Timeout",
-                                               "Type",
-                                               "Watchdog"};
-
-    if (!streq(option->section, "Service"))
-        return streq(option->section, MANIFEST_SECTION) ||
-               (streq(option->section, "X-Fleet") && streq(option->name, "MachineMetadata"));
-    for (size_t i = 0; i < ARRAY_SIZE(own_prefixes); i++)
-        if (str_has_prefix(option->name, own_prefixes[i]) && !streq(option->name, "LogsDirectory"))
-            return false;
-    return true;
-}
-
-/* A failover waits for the job's stop, too, and the model's limit has room only for its own. */
-static bool is_failover_stop_time(const struct unit_file *model, const struct unit_option *option)
-{
-    return streq(option->name, "TimeoutStopSec") && has_option(model, "FailoverMaxLossSec");
-}
-
-static int add_model(struct unit_file *file, const struct run_unit *run, struct err *err)
-{
-    const struct unit_file *model = run->model;
-    _cleanup_(freep) char *user = dynamic_user_name(run->model_name);
-
-    if (!str_has_suffix(run->model_name, ".service") || unit_name_is_template(run->model_name) ||
-        !has_option(model, "ExecStart"))
-        return err_set(err, -EINVAL, "--like: %s is no plain service; in a container, use fleetctl exec",
-                       run->model_name);
-    for (const struct unit_option *option = model->options; option < model->options + model->count; option++)
-        if (is_inherited(option) || is_failover_stop_time(model, option))
-            add_formatted(file, option->section, option->name,
-                          unit_name_expand(run->model_name, option->value));
-    if (dynamic_user_is_implied(model) && user != NULL)
-        unit_file_add(file, "Service", "User", user);
-    return 0;
-}
-
 /* The caller owns it. */
 static char *owner_of(const struct unit_file *file)
 {
@@ -355,13 +290,52 @@ static int check_owner(const struct unit_file *file, const struct run_unit *run,
     if (streq(actual, owner) && !dynamic_user_is_implied(file))
         return 0;
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (unit_file_last(run->model, "Service", names[i])[0] != '\0' &&
+        if (unit_file_last(run->model->file, "Service", names[i])[0] != '\0' &&
             unit_file_last(file, "Service", names[i])[0] != '\0')
             return err_set(
                 err, -EINVAL,
                 "--like: the %s= of %s would get another owner: add \"-p %s=\", or use fleetctl exec",
-                names[i], run->model_name, names[i]);
+                names[i], run->model->name, names[i]);
     return 0;
+}
+
+static int add_container(struct unit_file *file, const struct run_unit *run, const struct strlist *variables,
+                         const char *directory, struct err *err)
+{
+    const struct run_container container = {
+        .unit = run->unit,
+        .options = &run->options->run,
+        .command = run->command,
+        .variables = variables,
+        .directory = directory,
+        .streams = run->is_console        ? STREAMS_TERMINAL
+                   : run->pipe_id != NULL ? STREAMS_PIPE
+                                          : STREAMS_JOURNAL,
+        .is_array = run_unit_is_array(run->options),
+    };
+
+    return run_container_complete(file, &container, err);
+}
+
+/* Adds the command, with its user, directory and variables. */
+static int add_process(struct unit_file *file, const struct run_unit *run, struct err *err)
+{
+    const struct run_options *o = &run->options->run;
+    _cleanup_(freep) char *here = o->same_dir ? getcwd(NULL, 0) : NULL;
+    _cleanup_(strlist_done) struct strlist variables = {0};
+
+    if (o->same_dir && here == NULL)
+        return err_set(err, -errno, "--same-dir: %s", strerror(errno));
+    if (read_variables(&o->environment, &variables, err) < 0)
+        return -EINVAL;
+    if (is_container(run))
+        return add_container(file, run, &variables, o->working_directory ?: here, err);
+    add_text(file, "User", o->uid);
+    add_text(file, "Group", o->gid);
+    add_text(file, "WorkingDirectory", o->working_directory ?: here);
+    for (size_t i = 0; i < variables.count; i++)
+        add_formatted(file, "Service", "Environment", exec_line_quote(variables.items[i], false));
+    return add_command(file, run, err);
 }
 
 static int add_service(struct unit_file *file, const struct run_unit *run, struct err *err)
@@ -370,7 +344,7 @@ static int add_service(struct unit_file *file, const struct run_unit *run, struc
     int r;
 
     unit_file_add(file, "Service", "Type", "oneshot");
-    r = add_command(file, run, err);
+    r = add_process(file, run, err);
     if (r < 0)
         return r;
     /* The output is to arrive as it was written, and all of it. */
@@ -383,8 +357,6 @@ static int add_service(struct unit_file *file, const struct run_unit *run, struc
     }
     if (run->pipe_id != NULL)
         add_pipe(file, run);
-    add_text(file, "User", o->uid);
-    add_text(file, "Group", o->gid);
     add_text(file, "Nice", o->nice);
     if (o->slice != NULL) {
         _cleanup_(freep) char *slice =
@@ -395,8 +367,27 @@ static int add_service(struct unit_file *file, const struct run_unit *run, struc
         /* systemd would make a slice for the template's name, and keep it until the next boot. */
         unit_file_add(file, "Service", "Slice", "system.slice");
     }
-    r = add_directory(file, o, err);
-    return r < 0 ? r : add_environment(file, &o->environment, err);
+    return 0;
+}
+
+static int add_model(struct unit_file *file, const struct run_unit *run, struct err *err)
+{
+    const bool keeps_command = run->command->count == 0 && run->options->run.entrypoint == NULL;
+    const int r = run_like_inherit(file, run->model, keeps_command, err);
+
+    return r < 0 ? err_prefix(err, r, "--like") : 0;
+}
+
+/* Takes a container to its model's data, unless the user has chosen the machines. */
+static int join_model(struct unit_file *file, const struct run_unit *run, struct err *err)
+{
+    const char *chosen = run_unit_is_per_machine(run->options) ? "" : run->machine_id;
+
+    if (chosen == NULL)
+        run_like_place(file, run->model);
+    if (run->options->force || run_like_check_data(file, run->model, chosen, err) == 0)
+        return 0;
+    return err_prefix(err, -EINVAL, "--like");
 }
 
 static void add_fleet(struct unit_file *file, const struct run_unit *run)
@@ -410,6 +401,9 @@ static void add_fleet(struct unit_file *file, const struct run_unit *run)
         unit_file_add(file, "X-Fleet", "FailureLimitBurst", "1");
     if (!has_option(file, "RemoveAfterSec") && !o->keep)
         unit_file_add(file, "X-Fleet", "RemoveAfterSec", KEPT);
+    /* A machine runs one job without a reservation for each CPU, and a console may be open for hours. */
+    if (run->is_console && !has_option(file, "ReserveCPU"))
+        unit_file_add(file, "X-Fleet", "ReserveCPU", "1%");
     if (run_unit_is_per_machine(run->options))
         unit_file_add(file, "X-Fleet", "MachineID", "%i");
     else if (run->machine_id != NULL)
@@ -483,6 +477,8 @@ int run_unit_new(const struct run_unit *run, struct unit_file **ret, struct err 
     }
     if (r == 0 && run->model != NULL)
         r = check_owner(file, run, owner, err);
+    if (r == 0 && is_container(run))
+        r = join_model(file, run, err);
     if (r < 0)
         return r;
     add_fleet(file, run);

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/str.h"
 #include "fleetctl/options.h"
+#include "fleetctl/run/like.h"
 #include "units/file.h"
 
 /* Reads the text for the command's standard input from 'fd' to its end. *ret is base64, or NULL if there was
@@ -16,15 +17,15 @@ int run_unit_read_input(int fd, char **ret, struct err *err);
 
 struct run_unit {
     const struct ctl_options *options;
-    const struct strlist *command;
+    const struct strlist *command; /* Empty only if the model is a container. */
     const char *unit;              /* Its name. */
-    const struct unit_file *model; /* The unit of --like, or NULL. */
-    const char *model_name;
-    const char *label;      /* Marks the output of this run in the journals. */
-    const char *machine_id; /* The only machine for it; NULL: any. */
-    const char *input;      /* The standard input as base64; NULL: none. */
+    const struct run_model *model; /* The unit of --like, or NULL. */
+    const char *label;             /* Marks the output of this run in the journals. */
+    const char *machine_id;        /* The only machine for it; NULL: any. */
+    const char *input;             /* The standard input as base64; NULL: none. */
     const char *pipe_id; /* Its standard streams go through this relay; NULL: output goes to the journal. */
     bool pipes_input;    /* The relay also has its standard input. */
+    bool is_console;     /* The container waits for a terminal. */
 };
 
 /* Whether there are several runs, which are instances of a template. */

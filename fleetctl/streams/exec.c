@@ -2,6 +2,8 @@
 /* exec: runs a command in a unit's container, or beside its main process. */
 #include <config.h>
 
+#include "fleetctl/streams/exec.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -66,24 +68,19 @@ static int add_user_and_variables(struct ctl *ctl, json_t *body, struct err *err
                    "shows the older ones)");
 }
 
-static int describe(struct ctl *ctl, const struct strlist *args, bool has_terminal, json_t **ret,
+static int describe(const char *unit, const struct strlist *command, bool has_terminal, json_t **ret,
                     struct err *err)
 {
-    const struct strlist command = {.items = args->items + 1, .count = args->count - 1};
-    _cleanup_(freep) char *unit = stored_names_unit(ctl, args->items[0]);
     const struct winsize size = terminal_size();
     const char *term = getenv("TERM");
 
-    if (application_is_argument(args->items[0]))
-        return err_set(err, -EINVAL, "that is an application; name one of its units");
     if (term == NULL || term[0] == '\0')
         term = "xterm";
-    *ret = json_pack("{s:s, s:s*, s:o, s:s, s:i, s:i}", "unit", unit, "machine", ctl->options.machine,
-                     "command", ctl_api_array(&command), "terminal", has_terminal ? term : "", "rows",
-                     size.ws_row, "columns", size.ws_col);
-    if (*ret == NULL || json_array_size(json_object_get(*ret, "command")) != command.count)
+    *ret = json_pack("{s:s, s:o, s:s, s:i, s:i}", "unit", unit, "command", ctl_api_array(command), "terminal",
+                     has_terminal ? term : "", "rows", size.ws_row, "columns", size.ws_col);
+    if (*ret == NULL || json_array_size(json_object_get(*ret, "command")) != command->count)
         return err_set(err, -EINVAL, "an argument is not valid UTF-8; pass such data on the standard input");
-    return add_user_and_variables(ctl, *ret, err);
+    return 0;
 }
 
 /* A signal that is ignored, as under nohup(1), stays so. */
@@ -163,27 +160,59 @@ static int follow_on_terminal(struct channel *channel, struct err *err)
     return r;
 }
 
-int verb_exec(struct ctl *ctl, const struct strlist *args)
+/* Returns the command's exit status, or fails. */
+static int enter(const struct ctl *ctl, struct ctl_api *api, const json_t *body, struct err *err)
 {
-    const bool has_terminal =
-        ctl->options.tty || (args->count == 1 && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO));
-    _cleanup_(freep) struct channel *channel = ctl_stream_new(ctl_stream_io, ctl->api);
-    _cleanup_(json_decrefp) json_t *body = NULL;
-    struct err err = {0};
-    int r = describe(ctl, args, has_terminal, &body, &err);
+    _cleanup_(freep) struct channel *channel = ctl_stream_new(ctl_stream_io, api);
+    int r;
 
     /* nohup(1) leaves an input that cannot be read. */
     channel->flows[FLOW_INPUT].has_ended = (fcntl(STDIN_FILENO, F_GETFL) & O_ACCMODE) == O_WRONLY;
+    r = ctl_stream_open(channel, api, body, ctl->options.request_timeout_ms, err);
     if (r == 0)
-        r = ctl_stream_open(channel, ctl->api, body, ctl->options.request_timeout_ms, &err);
-    if (r == 0)
-        r = has_terminal ? follow_on_terminal(channel, &err) : follow(channel, &err);
+        r = ctl_api_text(body, "terminal")[0] != '\0' ? follow_on_terminal(channel, err)
+                                                      : follow(channel, err);
     if (channel->received[NOTE_UNIT_END].is_set)
         print_error("The command was killed, because the unit's main process has ended");
     if (r == 0 && channel->received[NOTE_WRITER_LEFT].is_set)
         print_warning("the command has left a background process, whose further output is lost");
+    return r;
+}
+
+static int exit_status_of(int r, const char *unit, const struct err *err)
+{
     if (r >= 0)
         return r;
-    ctl_fail(&err, r, "Error running a command in %s", args->items[0]);
+    ctl_fail(err, r, "Error running a command in %s", unit);
     return CHANNEL_EXIT_FAILED;
+}
+
+int exec_on_terminal(struct ctl *ctl, const char *unit, const struct strlist *command)
+{
+    _cleanup_(ctl_api_freep) struct ctl_api *api = NULL;
+    _cleanup_(json_decrefp) json_t *body = NULL;
+    struct err err = {0};
+    const int r = describe(unit, command, true, &body, &err) ?: ctl_api_new(&ctl->options, &api, &err);
+
+    return exit_status_of(r ?: enter(ctl, api, body, &err), unit, &err);
+}
+
+int verb_exec(struct ctl *ctl, const struct strlist *args)
+{
+    const bool has_terminal =
+        ctl->options.tty || (args->count == 1 && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO));
+    const struct strlist command = {.items = args->items + 1, .count = args->count - 1};
+    _cleanup_(freep) char *unit = stored_names_unit(ctl, args->items[0]);
+    _cleanup_(json_decrefp) json_t *body = NULL;
+    struct err err = {0};
+    int r = application_is_argument(args->items[0])
+                ? err_set(&err, -EINVAL, "that is an application; name one of its units")
+                : describe(unit, &command, has_terminal, &body, &err);
+
+    if (r == 0 && ctl->options.machine != NULL &&
+        json_object_set_new(body, "machine", json_string(ctl->options.machine)) < 0)
+        r = err_set(&err, -EINVAL, "--machine is not valid UTF-8");
+    if (r == 0)
+        r = add_user_and_variables(ctl, body, &err);
+    return exit_status_of(r ?: enter(ctl, ctl->api, body, &err), args->items[0], &err);
 }

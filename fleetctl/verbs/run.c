@@ -13,23 +13,28 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/run/check.h"
+#include "fleetctl/run/container.h"
 #include "fleetctl/run/follow.h"
 #include "fleetctl/run/machines.h"
+#include "fleetctl/run/model.h"
 #include "fleetctl/run/unit.h"
+#include "fleetctl/streams/exec.h"
 #include "fleetctl/verbs.h"
+#include "protocol/console.h"
 #include "protocol/pipe.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
-#define BEGIN_MS      10000 /* Without --wait: for the machine that gets the command. */
-#define LEVEL_PIPES   8     /* The feature level at which all machines have the relay. */
-#define LEVEL_STREAMS 12
+#define BEGIN_MS       10000 /* Without --wait: for the machine that gets the command. */
+#define LEVEL_PIPES    8     /* The feature level at which all machines have the relay. */
+#define LEVEL_STREAMS  12
+#define LEVEL_CONSOLES 15
 
 struct run {
     struct ctl *ctl;
@@ -42,6 +47,9 @@ struct run {
     size_t missed;              /* Machines that --all leaves out only because they do not respond. */
     char pipe_id[PIPE_ID_SIZE]; /* "": the output goes through the journal. */
     bool has_streams;
+    struct run_model model;   /* Of --like. */
+    bool has_default_streams; /* --like implies --pipe, or a terminal. */
+    bool is_console;          /* The job waits, and the command is run as by "exec". */
 };
 
 static void run_done(struct run *run)
@@ -50,20 +58,32 @@ static void run_done(struct run *run)
     free(run->label);
     strlist_done(&run->jobs);
     unit_file_free(run->file);
+    run_model_done(&run->model);
 }
 
 /* ---- the command line ---- */
 
-static int check_options(const struct ctl_options *o, size_t word_count)
+/* Whether the user waits for a command that was started earlier. */
+static bool attaches(const struct ctl_options *o, size_t word_count)
 {
+    return word_count == 0 && o->run.wait && o->units.count > 0;
+}
+
+static int check_options(const struct run *self, size_t word_count)
+{
+    const struct ctl_options *o = &self->ctl->options;
     const struct run_options *run = &o->run;
     const bool times = run->times != -1, parallel = run->parallel != -1,
                per_machine = run_unit_is_per_machine(o);
 
     if (o->units.count > 1)
         return ctl_usage("--unit can be given only once");
-    if (word_count == 0 && (!run->wait || o->units.count == 0))
+    if (word_count == 0 && run->like == NULL && !attaches(o, word_count))
         return ctl_usage("No command given (usage: fleetctl run [OPTION...] COMMAND [ARGUMENT...])");
+    if (run->like == NULL && (o->tty || run->entrypoint != NULL))
+        return ctl_usage("--%s needs --like=CONTAINER", o->tty ? "tty" : "entrypoint");
+    if (o->tty && !self->has_default_streams)
+        return ctl_usage("--tty cannot be used with --wait, --pipe, --no-block, --times or several machines");
     if (run->wait && o->no_block)
         return ctl_usage("--wait cannot be used with --no-block");
     if (times && (run->times < 1 || run->times > REPLICAS_MAX))
@@ -190,33 +210,66 @@ static int choose_pipe(struct run *run, const char **ret_why_not, struct err *er
     return 0;
 }
 
-static int read_model(struct ctl *ctl, char **ret_name, struct unit_file **ret, struct err *err)
+/* Returns 0 and why the container cannot have a terminal, or NULL if it can. Fails like ctl_api_call(). */
+static int find_console_obstacle(struct run *run, const char **ret, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *unit = NULL;
+    json_int_t level;
+    const int r = apply_request_read_level(run->ctl, &level, err);
+
+    if (r == 0 && level < LEVEL_CONSOLES)
+        *ret =
+            "--tty needs fleet 3.3.0 or newer on all machines (fleetctl list-machines shows the older ones)";
+    if (!run_container_can_wait(run->model.file))
+        *ret = "--tty needs a container with its own process namespace: use --pipe, or fleetctl exec";
+    return r;
+}
+
+/* As with "docker compose run", a container gets a terminal if the user has one, and has not chosen. */
+static int choose_console(struct run *run, struct err *err)
+{
+    struct ctl_options *o = &run->ctl->options;
+    const bool is_implied = run->has_default_streams && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    const char *obstacle = NULL;
     int r;
 
-    *ret_name = stored_names_unit(ctl, ctl->options.run.like);
-    r = ctl_api_get(ctl->api, "units", *ret_name, &unit, err);
-    if (r < 0)
-        return err_prefix(err, r, "--like: %s", *ret_name);
-    *ret = cluster_units_options(unit);
+    if (!o->tty && !is_implied)
+        return 0;
+    r = find_console_obstacle(run, &obstacle, err);
+    if (r == 0 && obstacle != NULL && o->tty)
+        return err_set(err, -EINVAL, "%s", obstacle);
+    run->is_console = obstacle == NULL;
+    o->run.pipe = !run->is_console;
+    return r;
+}
+
+static int read_model(struct run *run, const struct strlist *command, struct err *err)
+{
+    const struct ctl_options *o = &run->ctl->options;
+    const int r = run_model_read(run->ctl, o->run.like, &run->model, err);
+
+    if (r < 0 || run_model_is_container(&run->model))
+        return r ?: choose_console(run, err);
+    if (o->tty || o->run.entrypoint != NULL)
+        return err_set(err, -EINVAL, "%s is no container, so --%s cannot be used", run->model.name,
+                       o->tty ? "tty" : "entrypoint");
+    if (command->count == 0)
+        return err_set(err, -EINVAL, "%s is no container, so --like needs a command", run->model.name);
     return 0;
 }
 
 static int make_unit(struct run *run, const struct strlist *command, const char *machine_id, struct err *err)
 {
-    _cleanup_(freep) char *input = NULL, *model_name = NULL;
-    _cleanup_(unit_file_freep) struct unit_file *model = NULL;
+    _cleanup_(freep) char *input = NULL;
     struct run_unit unit = {.options = &run->ctl->options, .command = command, .machine_id = machine_id};
     const char *why_no_pipe = NULL;
     int r = choose_names(run, err);
 
+    if (r == 0 && unit.options->run.like != NULL)
+        r = read_model(run, command, err);
     if (r == 0 && unit.options->run.pipe)
         r = choose_pipe(run, &why_no_pipe, err);
-    if (r == 0 && unit.options->run.like != NULL)
-        r = read_model(run->ctl, &model_name, &model, err);
-    unit.model = model;
-    unit.model_name = model_name;
+    unit.model = run->model.file != NULL ? &run->model : NULL;
+    unit.is_console = run->is_console;
     unit.unit = run->unit;
     unit.label = run->label;
     unit.pipe_id = run->pipe_id[0] != '\0' ? run->pipe_id : NULL;
@@ -226,7 +279,12 @@ static int make_unit(struct run *run, const struct strlist *command, const char 
         r = run_unit_new(&unit, &run->file, err);
     if (r == 0 && has_values(unit.options))
         r = run_check(run->file, err);
-    if (r == 0 && unit.pipe_id == NULL && has_input(unit.options))
+    if (r == 0 && !unit.options->force && run_like_may_meet(run->file, &run->model))
+        print_warning(
+            "%s is crashing, and a restart may open its volumes beside the command; to prevent that, first "
+            "run: fleetctl stop %s",
+            run->model.name, run->model.name);
+    if (r == 0 && unit.pipe_id == NULL && !run->is_console && has_input(unit.options))
         r = run_unit_read_input(STDIN_FILENO, &input, err);
     if (r == 0 && why_no_pipe != NULL)
         warn_of_journal(why_no_pipe, input != NULL);
@@ -374,6 +432,29 @@ static void clean_up(struct run *run, enum run_fate fate)
         end_units(run, &names.items[i], 1, !keep);
 }
 
+/* The job ends with the command, which runs once the job's first process waits. */
+static int open_console(struct run *run)
+{
+    const struct run_follow follow = {.ctl = run->ctl,
+                                      .unit = run->unit,
+                                      .label = run->label,
+                                      .jobs = &run->jobs,
+                                      .launch = &run->launch,
+                                      .is_console = true};
+    const struct strlist command = {.items = (char *[]){CONSOLE_PROGRAM, CONSOLE_ENTER}, .count = 2};
+    enum run_fate fate;
+    int code = run_follow(&follow, &fate);
+
+    if (fate == RUN_READY) {
+        code = exec_on_terminal(run->ctl, run->unit, &command);
+    } else if (code == CTL_EXIT_DONE) {
+        print_error("The command has not run: its container has ended before the terminal was connected");
+        code = RUN_EXIT_FAILED;
+    }
+    clean_up(run, fate);
+    return code;
+}
+
 static int wait_for_end(struct run *run)
 {
     struct ctl *ctl = run->ctl;
@@ -443,22 +524,26 @@ int verb_run_command(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int code, failed, r;
 
-    if (o->run.like != NULL && !o->run.wait && !o->no_block && !run.per_machine && !run_unit_is_array(o))
-        o->run.pipe = true;
+    run.has_default_streams = o->run.like != NULL && !o->run.wait && !o->run.pipe && !o->no_block &&
+                              !run.per_machine && !run_unit_is_array(o);
+    o->run.pipe = o->run.pipe || run.has_default_streams;
     o->run.wait = o->run.wait || o->run.pipe || (run.per_machine && !o->no_block);
     failed = o->run.wait ? RUN_EXIT_FAILED : CTL_EXIT_FAILED;
-    code = check_options(o, args->count);
+    code = check_options(&run, args->count);
     if (code != CTL_EXIT_DONE)
         return code;
     if (o->machines.count > 0 && machine_read_ids(ctl, &o->machines, ids) != CTL_EXIT_DONE)
         return failed;
-    r = args->count == 0 ? find_earlier(&run, &err) : launch(&run, args, ids, generations, &err);
+    r = attaches(o, args->count) && !run.has_default_streams ? find_earlier(&run, &err)
+                                                             : launch(&run, args, ids, generations, &err);
     if (r < 0) {
         ctl_fail(&err, r, "Error running the command");
         return failed;
     }
     if (!o->quiet)
         print_error("Running as unit: %s", run.unit);
+    if (run.is_console)
+        return open_console(&run);
     code = o->run.wait ? wait_for_end(&run) : o->no_block ? CTL_EXIT_DONE : say_begun(&run, generations);
     if (run.missed > 0)
         print_error("The command has not run on %zu unreachable machine%s", run.missed,

@@ -31,9 +31,11 @@
 #include "base/times.h"
 #include "fleetd/agent/health/status.h"
 #include "fleetd/agent/ports/listener.h"
+#include "programs/health/console.h"
 #include "programs/health/probe.h"
 #include "programs/health/signal_trial.h"
 #include "programs/health/start_checks.h"
+#include "protocol/console.h"
 #include "protocol/container_trial.h"
 #include "units/notation.h"
 
@@ -355,6 +357,8 @@ int main(int argc, char **argv)
     struct err err;
     pid_t pid;
 
+    if (argc >= 2 && streq(argv[0], CONSOLE_PROGRAM))
+        return streq(argv[1], CONSOLE_ENTER) ? console_enter() : console_wait();
     if (argc == 2 && streq(argv[1], "--stop"))
         return stop_checker();
     if (argc == 2 && streq(argv[1], CONTAINER_TRIAL_VERB))

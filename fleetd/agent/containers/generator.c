@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/libexec.h"
 #include "base/parse.h"
 #include "base/podman_generator.h"
 #include "base/podman_runtime.h"
@@ -91,6 +92,7 @@ static int make_input(const struct preparation *p, const struct container_state 
         .requirements = p->requirements,
         .companions = companions,
         .podman_version = p->agent->podman.version,
+        .libexec = libexec_directory(),
         .image = state->image_name,
         .variables = p->assignment->environment,
         .hosts = &hosts,

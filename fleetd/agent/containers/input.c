@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/podman_runtime.h"
 #include "fleetd/agent/ports/port_map.h"
+#include "protocol/console.h"
 #include "units/name.h"
 #include "units/quadlet/ports.h"
 #include "units/quadlet/restriction.h"
@@ -391,6 +392,8 @@ static void complete_container(struct unit_file *file, const struct input_reques
         avoid_crun(file);
     if (request->long_values != NULL)
         add_long_values(file, request->long_values);
+    if (xfleet_is_true(unit_file_last(request->file, QUADLET_SECTION, CONSOLE_OPTION)))
+        add(file, "Container", "PodmanArgs", "--init \"--init-path=%s/fleet-health\"", request->libexec);
     if (request->image != NULL)
         add(file, "Container", "Image", "%s", request->image);
     /* A timer starts its service without a preparation, perhaps after "podman image prune". */

@@ -20,6 +20,7 @@ struct input_request {
     const struct requirements *requirements;
     struct unit_file *const *companions; /* The files of quadlet->companions, in their order. */
     const char *podman_version;
+    const char *libexec;           /* The directory of fleet-health. */
     const char *image;             /* Replaces Image=; NULL: nothing does. */
     const char *variables;         /* Of Needs=, a line for each; may be NULL. */
     const struct strlist *hosts;   /* Values for AddHost=. */

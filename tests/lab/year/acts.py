@@ -488,6 +488,16 @@ def console(judge: Judge, site: str) -> None:
         require_round(judge, site, opened_by)
 
 
+@act(["shop", "notes"], overlaps=["release shop", "change-leader"], seeds="13")
+def one_off(judge: Judge, site: str) -> None:
+    """A new container has the site's uploads, and neither disturbs the mirror nor gets visitors."""
+    with judge.running(f"fleetctl run --like={site}-web sh -c 'ls /uploads | grep -q . && cat'"):
+        opened_by = time.monotonic() + 10
+        judge.meanwhile()
+        require_round(judge, site, opened_by)
+    judge.run(f"fleetctl run -t --like={site}-web sh -c 'test -t 0' </dev/null")
+
+
 @act(SITES, overlaps=["change-leader"])
 def move(judge: Judge, site: str) -> None:
     mirror, earlier = judge.site.mirror(site), judge.site.events("move.started")[-1:]

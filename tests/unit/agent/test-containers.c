@@ -76,6 +76,7 @@ static int try_input(struct example example, struct generator_input *ret)
                                                      .requirements = requirements,
                                                      .companions = companions,
                                                      .podman_version = example.version ?: "5.4.2",
+                                                     .libexec = "/usr/libexec",
                                                      .image = "r/web@" DIGEST,
                                                      .variables = example.variables,
                                                      .hosts = &hosts,
@@ -105,6 +106,13 @@ static void the_image_is_pinned_and_never_updated_by_podman(void **state)
                         "[Container]\nEnvironmentFile=fleet.env\nVolume=%Y/conf:/etc/web:ro\n"
                         "Image=r/web@" DIGEST "\nPull=never\n");
     assert_has(job.files[0].text, "Pull=missing\n");
+}
+
+static void a_console_waits_in_a_program_of_the_host(void **state)
+{
+    INPUT(input, .text = WEB "[" QUADLET_SECTION "]\nConsole=yes\n");
+
+    assert_has(input.files[0].text, "PodmanArgs=--init \"--init-path=/usr/libexec/fleet-health\"\n");
 }
 
 static void no_mount_changes_a_shipped_file(void **state)
@@ -642,6 +650,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_image_is_pinned_and_never_updated_by_podman),
+        cmocka_unit_test(a_console_waits_in_a_program_of_the_host),
         cmocka_unit_test(no_mount_changes_a_shipped_file),
         cmocka_unit_test(only_what_is_translated_changes_the_key),
         cmocka_unit_test(a_reset_of_the_environment_files_keeps_fleets_variables),

@@ -6,6 +6,7 @@ FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-compose-guards \
 	tests/unit/fleetctl/test-output \
 	tests/unit/fleetctl/test-rows \
+	tests/unit/fleetctl/test-run-like \
 	tests/unit/fleetctl/test-setup-plan \
 	tests/unit/fleetctl/test-ssh \
 	tests/unit/fleetctl/test-url-verdict
