@@ -87,6 +87,7 @@ SIMULATOR = \
 	tests/sim/sim-podman.c \
 	tests/sim/sim-ports.c \
 	tests/sim/sim-prober.c \
+	tests/sim/sim-restarts.c \
 	tests/sim/sim-rollouts.c tests/sim/sim-jobs.c \
 	tests/sim/sim-runs.c \
 	tests/sim/sim-store.c \

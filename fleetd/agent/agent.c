@@ -452,6 +452,7 @@ static void agent_free(struct agent *agent)
 
     HASH_ITER (hh, agent->units, unit, tmp)
         agent_unit_free(agent, unit);
+    name_set_done(&agent->awaited);
     failure_reason_drop(agent);
     serving_free(agent);
     agent_templates_done(agent);

@@ -74,6 +74,9 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
 	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
 	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
+	fleetd/agent/relaunch/relaunch.c fleetd/agent/relaunch/relaunch.h \
+	fleetd/agent/relaunch/rules.c fleetd/agent/relaunch/rules.h \
+	fleetd/agent/relaunch/survey.c fleetd/agent/relaunch/survey.h \
 	fleetd/agent/lease/stops.c fleetd/agent/lease/stops.h \
 	fleetd/agent/ports/port_map.c fleetd/agent/ports/port_map.h \
 	fleetd/agent/ports/listener.c fleetd/agent/ports/listener.h \

@@ -240,6 +240,7 @@ struct agent_facts agent_facts(const struct local_unit *unit)
         .done = !unit->lease.has_ended && !unit->record.halfway && is_done(unit),
         .dropin_other = needs_other_dropin(unit),
         .no_lease = unit->lease.is_missing,
+        .relaunch = unit->relaunch.step,
         .run_ended = unit->update.spares_run ||
                      (unit->job.stopped_generation != 0 && unit->job.stopped_generation == unit->generation),
         .update_waits = unit->update.waits || (lacks_lease_while_loaded(unit) && unit->wanted == NULL &&

@@ -8,6 +8,7 @@
  *   -         some   in pause, not known  check
  *   -         -      in pause             none
  *   unknown   some   halfway, known, down as if launched, same (ends a restart that the agent had begun)
+ *   unknown   some   relaunch, known      as if launched, same
  *   unknown   none   -                    none
  *   unknown   some   not known            check
  *   unknown   some   -                    none
@@ -39,6 +40,7 @@
  *   loaded    same   -                    settle
  *   launched  same   start job, asked     none
  *   launched  same   restart, up          restart (or start, if that suffices for its type)
+ *   launched  same   relaunch, no job     survey or start, whichever is due
  *   launched  same   done                 none (also if failed, finished, or stopped by an operator)
  *   launched  same   active, no job       settle (the unit is adopted)
  *   launched  same   asked, no job        settle (the unit has run: once for each generation)
@@ -68,6 +70,7 @@ const char *agent_op_to_string(enum agent_op op)
         [AGENT_OP_ASK] = "ask",         [AGENT_OP_EXAMINE] = "examine", [AGENT_OP_UNLOAD] = "unload",
         [AGENT_OP_RELOAD] = "reload",   [AGENT_OP_HOLD] = "hold",       [AGENT_OP_START] = "start",
         [AGENT_OP_RESTART] = "restart", [AGENT_OP_SETTLE] = "settle",   [AGENT_OP_FORGET] = "forget",
+        [AGENT_OP_SURVEY] = "survey",
     };
 
     assert(op < AGENT_OP_COUNT);
@@ -115,6 +118,10 @@ static enum agent_op plan_launched(const struct agent_facts *f)
         return AGENT_OP_NONE;
     if (f->restart && agent_facts_up(f))
         return f->no_lease ? AGENT_OP_NONE : f->start_suffices ? AGENT_OP_START : AGENT_OP_RESTART;
+    if (f->relaunch == AGENT_RELAUNCH_SURVEY && f->job == AGENT_JOB_NONE)
+        return AGENT_OP_SURVEY;
+    if (f->relaunch == AGENT_RELAUNCH_START && f->job == AGENT_JOB_NONE)
+        return f->no_lease ? AGENT_OP_NONE : AGENT_OP_START;
     if (f->done)
         return AGENT_OP_NONE;
     if (f->job == AGENT_JOB_NONE && (f->active == AGENT_ACTIVE_ACTIVE || f->asked))
@@ -171,6 +178,8 @@ static enum agent_op plan_unknown(const struct agent_facts *f)
         return AGENT_OP_NONE;
     if (!f->known)
         return AGENT_OP_CHECK;
+    if (f->relaunch != AGENT_RELAUNCH_NOTHING && f->job == AGENT_JOB_NONE)
+        return plan_same(f);
     return f->halfway && !agent_facts_up(f) ? plan_same(f) : AGENT_OP_NONE;
 }
 

@@ -66,6 +66,13 @@ enum agent_unload {
     AGENT_UNLOAD_COUNT,
 };
 
+/* What is due for a service that is down, although it has Restart= (relaunch/relaunch.h). */
+enum agent_relaunch_step {
+    AGENT_RELAUNCH_NOTHING,
+    AGENT_RELAUNCH_SURVEY,
+    AGENT_RELAUNCH_START,
+};
+
 struct agent_facts {
     enum agent_desired desired;
     /* With AGENT_DESIRED_ABSENT and _UNKNOWN: AGENT_FILE_NONE, or any other value if there is a file. */
@@ -86,6 +93,7 @@ struct agent_facts {
     bool unstoppable;    /* systemd cannot stop the unit: a device, for example. */
     bool dropin_other;   /* The drop-in beside the file is outdated. */
     bool no_lease;       /* The unit needs a lease that this host does not hold. */
+    enum agent_relaunch_step relaunch;
     /* For a unit that is to be loaded: the run that was to be stopped has ended. A timer, a socket or
      * another unit has started the present run. Or no run was to be stopped. */
     bool run_ended;
@@ -106,6 +114,7 @@ enum agent_op {
     AGENT_OP_HOLD, /* The reload or start waits for files of other units. */
     AGENT_OP_START,
     AGENT_OP_RESTART,
+    AGENT_OP_SURVEY, /* Ask systemd why the service is down, and whether it can start. */
     AGENT_OP_SETTLE, /* Everything is as desired: record the generation as done. */
     AGENT_OP_FORGET, /* Nothing of the unit is left on this host. */
     AGENT_OP_COUNT,

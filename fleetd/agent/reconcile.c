@@ -30,6 +30,8 @@
 #include "fleetd/agent/prepare/steps.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/prepare/written_unit.h"
+#include "fleetd/agent/relaunch/relaunch.h"
+#include "fleetd/agent/relaunch/survey.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/jobs.h"
@@ -127,6 +129,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     message->skipped = unit->state.skipped != NULL ? unit->state.skipped : "";
     message->run = unit->state.run;
     message->restarted_outside = unit->outside.run != 0 && unit->outside.run == unit->state.run;
+    message->relaunch = unit_report_keep(&report, relaunch_text(unit));
     message->restarts = unit->record.restarts;
     message->restarted_wall_ms = unit->record.restarted_wall_ms;
     message->last_exit = unit->exit.text != NULL ? unit->exit.text : "";
@@ -208,6 +211,7 @@ static bool execute_one(struct agent *agent, enum agent_op op, struct local_unit
     case AGENT_OP_START:
     case AGENT_OP_RESTART: return do_start(agent, unit);
     case AGENT_OP_ASK: systemd_check_loaded(agent, unit); break;
+    case AGENT_OP_SURVEY: relaunch_survey(agent, unit); break;
     case AGENT_OP_EXAMINE: systemd_examine_unit(agent, unit); return unit->unload == UNLOAD_REJECTED;
     case AGENT_OP_UNLOAD: systemd_unload_unit(agent, unit); break;
     default: break;
@@ -261,6 +265,7 @@ static bool step_once(struct agent *agent)
         agent_runs_update_unit(agent, unit);
         placeholder_update_job(agent, unit);
         agent_lease_update_unit(agent, unit);
+        relaunch_review(agent, unit);
         container_cleanup_review(agent, unit);
         late_start_review(agent, unit);
         agent_edit_check(agent, unit);

@@ -72,6 +72,8 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
     free(unit->exit.text);
     free(unit->exit.cause);
     free(unit->state.skipped);
+    free(unit->relaunch.awaited);
+    relaunch_facts_free(unit->relaunch.survey);
     free(unit->watch);
     free(unit->loaded.host_file);
     free(unit->timer.starts);
@@ -177,30 +179,39 @@ void agent_unit_set_idle(struct agent *agent, struct local_unit *unit)
 
 static void on_retry(uv_timer_t *timer);
 
-/* Sets the timer to the end of the first retry pause. */
+/* Sets the timer to the first end of a retry pause, or time to wake. */
 static void retry_arm(struct agent *agent)
 {
     uint64_t first = UINT64_MAX, now = uv_now(agent->loop);
 
-    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         if (unit->work.retry_at_ms != 0 && unit->work.retry_at_ms < first)
             first = unit->work.retry_at_ms;
+        if (unit->work.wake_at_ms != 0 && unit->work.wake_at_ms < first)
+            first = unit->work.wake_at_ms;
+    }
     if (first == UINT64_MAX)
         uv_timer_stop(&agent->retry);
     else
         uv_timer_start(&agent->retry, on_retry, first > now ? first - now : 0, 0);
 }
 
+/* Clears the time if it has come. */
+static void expire(struct agent *agent, struct local_unit *unit, uint64_t *at_ms)
+{
+    if (*at_ms == 0 || *at_ms > uv_now(agent->loop))
+        return;
+    *at_ms = 0;
+    agent_unit_mark_dirty(agent, unit);
+}
+
 static void on_retry(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    uint64_t now = uv_now(agent->loop);
 
     for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
-        if (unit->work.retry_at_ms == 0 || unit->work.retry_at_ms > now)
-            continue;
-        unit->work.retry_at_ms = 0;
-        agent_unit_mark_dirty(agent, unit);
+        expire(agent, unit, &unit->work.retry_at_ms);
+        expire(agent, unit, &unit->work.wake_at_ms);
     }
     retry_arm(agent);
 }
@@ -226,11 +237,21 @@ void agent_unit_set_exit_cause(struct agent *agent, struct local_unit *unit, con
     agent_unit_mark_unreported(agent, unit);
 }
 
-void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms)
+static void set_time(struct agent *agent, uint64_t *at_ms, uint64_t ms)
 {
-    unit->work.retry_at_ms = uv_now(agent->loop) + ms;
+    *at_ms = uv_now(agent->loop) + ms;
     if (!uv_is_active((uv_handle_t *)&agent->retry) || uv_timer_get_due_in(&agent->retry) > ms)
         uv_timer_start(&agent->retry, on_retry, ms, 0);
+}
+
+void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms)
+{
+    set_time(agent, &unit->work.retry_at_ms, ms);
+}
+
+void agent_unit_wake(struct agent *agent, struct local_unit *unit, uint64_t ms)
+{
+    set_time(agent, &unit->work.wake_at_ms, ms);
 }
 
 void agent_unit_fail(struct agent *agent, struct local_unit *unit, const char *verb, const char *why)

@@ -18,6 +18,7 @@
 #include <uv.h>
 
 #include "base/name_map.h"
+#include "base/name_set.h"
 #include "fleetd/agent/agent.h"
 #include "fleetd/agent/containers/host.h"
 #include "fleetd/agent/files/dropin.h"
@@ -224,6 +225,17 @@ struct unit_outside {
     uint64_t run;      /* The last run that such a job has begun; 0: none. */
 };
 
+/* Of a launched service with Restart= (relaunch/relaunch.h). The record has the rest. */
+struct unit_relaunch {
+    enum relaunch_trace trace;
+    bool is_outdated; /* The service has been up since the survey began. */
+    enum agent_relaunch_step step;
+    struct relaunch_facts *survey; /* NULL: none is under way, or waits to be judged. */
+    char *awaited;                 /* The requirement that must run first; NULL: none. */
+    uint64_t due_ms, due_wall_ms;  /* When the next survey begins; 0: that is not set yet. */
+    uint64_t steady_ms;            /* When it will have been active for long enough; 0: it is not active. */
+};
+
 /* The update without a reload (systemd/unload.h). It begins when systemd has loaded an older revision.
  *
  *      UNEXAMINED --> EXAMINING --the last reply--> ALLOWED --stop; the record is "halfway"--> UNEXAMINED
@@ -243,6 +255,7 @@ struct unit_work {
     bool dirty;     /* Facts have changed: plan the unit again. */
     bool unreported;
     uint64_t retry_at_ms, retry_ms; /* The end and the length of the retry pause; 0: there is none. */
+    uint64_t wake_at_ms;            /* The unit is planned again then; 0: never. */
     struct local_unit *dirty_prev, *dirty_next;
     struct local_unit *unreported_prev, *unreported_next;
     struct local_unit *preparing_prev, *preparing_next;
@@ -291,6 +304,7 @@ struct local_unit {
     enum unload_state unload;
     struct unit_job job;
     struct unit_outside outside;
+    struct unit_relaunch relaunch;
     struct unit_exit exit;
     struct unit_error error;
     struct unit_lease lease;
@@ -340,12 +354,14 @@ struct agent {
     struct local_unit *units;               /* uthash by name. */
     struct local_unit *dirty, *unreported, *preparing;
     struct local_unit *timers; /* Those that have a file. */
+    struct name_set awaited;   /* The requirements for which a relaunch may wait. */
+    uint64_t last_stop_us;     /* The latest 'stopped_us' of any unit, also of one that is gone. */
     uint64_t gate_count;
     uint64_t batch;
 
     uv_idle_t idle;                  /* Active while there is work in this loop turn. */
     uv_idle_cb reconcile;            /* Does the work. */
-    uv_timer_t retry;                /* Fires when the first retry pause ends. */
+    uv_timer_t retry;                /* Fires at the first end of a pause, or time to wake. */
     struct clock_watch *clock_watch; /* NULL: there is none. */
     bool closing;
     int open_parts;                         /* The parts of agent_close() that are still to end. */
@@ -427,6 +443,8 @@ void agent_unit_set_exit_cause(struct agent *agent, struct local_unit *unit, con
 void agent_unit_fail(struct agent *agent, struct local_unit *unit, const char *verb, const char *why);
 /* Starts a pause of 'ms' without an error. */
 void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms);
+/* Plans the unit again in 'ms'. Unlike a pause, that holds nothing back. */
+void agent_unit_wake(struct agent *agent, struct local_unit *unit, uint64_t ms);
 /* An operation has succeeded, or the desired state is new: ends the pause; the next one is short again. */
 void agent_unit_reset_retry(struct local_unit *unit);
 

@@ -57,6 +57,24 @@ static bool parse_served(const char *line, struct last_line *last)
     return true;
 }
 
+/* So does "NAME relaunch UP STOPPED PAUSE CAUSE WAS_STOPPED". Versions before 3.3 skip it. */
+static bool parse_relaunch(const char *line, struct last_line *last)
+{
+    char name[UNIT_NAME_MAX + 1], rest;
+    struct agent_relaunch relaunch = {0};
+    unsigned cause, was_stopped;
+
+    if (sscanf(line, "%256s relaunch %" SCNu64 " %" SCNu64 " %" SCNu32 " %u %u %c", name, &relaunch.up_us,
+               &relaunch.stopped_us, &relaunch.pause_ms, &cause, &was_stopped, &rest) != 6 ||
+        !streq(name, last->name) || cause >= RELAUNCH_CAUSE_COUNT ||
+        relaunch.pause_ms > RELAUNCH_PAUSE_MAX_MS)
+        return false;
+    relaunch.cause = (enum relaunch_cause)cause;
+    relaunch.was_stopped = was_stopped != 0;
+    last->record.relaunch = relaunch;
+    return true;
+}
+
 /* So does "NAME FLAG". Versions that do not know the flag skip the line. */
 static bool parse_flag(const char *line, const struct last_line *last, const char *flag, bool *ret)
 {
@@ -135,7 +153,8 @@ static void read_lines(struct agent_records *records,
         records->lines++;
         if (parse_restarts(line, &last) || parse_flag(line, &last, EARLIER_RUN, &last.record.earlier_run) ||
             parse_flag(line, &last, STOPS_WITH_LEASE, &last.record.stops_with_lease) ||
-            parse_flag(line, &last, START_SENT, &last.record.start_sent) || parse_served(line, &last))
+            parse_flag(line, &last, START_SENT, &last.record.start_sent) || parse_served(line, &last) ||
+            parse_relaunch(line, &last))
             each(last.name, &last.record, data);
         else
             parse_line(line, &last, each, data);
@@ -173,6 +192,10 @@ void agent_records_note(struct agent_records *records, const char *name, const s
     if (r->served.ports != 0 || r->served.has_stopped)
         strbuf_addf(&records->pending, "%s served %" PRIu64 " %d\n", name, r->served.ports,
                     r->served.has_stopped);
+    if (r->relaunch.up_us != 0 || r->relaunch.stopped_us != 0)
+        strbuf_addf(&records->pending, "%s relaunch %" PRIu64 " %" PRIu64 " %" PRIu32 " %d %d\n", name,
+                    r->relaunch.up_us, r->relaunch.stopped_us, r->relaunch.pause_ms, (int)r->relaunch.cause,
+                    r->relaunch.was_stopped);
 }
 
 static void records_failed(struct agent_records *records, int error)

@@ -18,6 +18,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetd/agent/relaunch/rules.h"
 #include "units/file.h"
 
 #define AGENT_RESULT_SIZE     32
@@ -27,6 +28,15 @@
 struct agent_served {
     uint64_t ports;   /* A bit for each announced port that has ever led to the unit. */
     bool has_stopped; /* The last result was SERVING_STOPPED. */
+};
+
+/* What decides whether a service is started again (relaunch/relaunch.h). Times are of CLOCK_MONOTONIC. */
+struct agent_relaunch {
+    uint64_t up_us;      /* Its last start; 0: if it is down, it stays down. */
+    uint64_t stopped_us; /* Of any unit: when the agent has last stopped it; 0: never. */
+    uint32_t pause_ms;   /* The last pause; 0: there was none since the service has run steadily. */
+    enum relaunch_cause cause : 8;
+    bool was_stopped; /* A stop job has ended since 'up_us'. */
 };
 
 struct agent_record {
@@ -57,6 +67,7 @@ struct agent_record {
     uint32_t restarts;          /* systemd's NRestarts, as last signalled. */
     uint64_t restarted_wall_ms; /* When it last rose; 0: unknown. */
     struct agent_served served;
+    struct agent_relaunch relaunch;
 };
 
 struct agent_records {

@@ -47,6 +47,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
 	fleetd/scheduler/drains/budget.c fleetd/scheduler/drains/budget.h \
 	fleetd/scheduler/drains/drain.c fleetd/scheduler/drains/drain.h \
+	fleetd/scheduler/drains/arrival.c fleetd/scheduler/drains/arrival.h \
 	fleetd/scheduler/drains/failure_limit.c fleetd/scheduler/drains/failure_limit.h \
 	fleetd/scheduler/drains/handover.c fleetd/scheduler/drains/handover.h \
 	fleetd/scheduler/drains/handover_failure.c fleetd/scheduler/drains/handover_failure.h \

@@ -71,6 +71,11 @@ bool copy_is_failing(const struct scheduler_report *report)
            (copy_is_launched(report) && report->parsed_sub == SUB_STATE_AUTO_RESTART);
 }
 
+bool copy_is_relaunched(const struct scheduler_report *report)
+{
+    return copy_is_launched(report) && report->details->relaunch[0] != '\0';
+}
+
 /* Podman exits with 125 if it cannot create the container. */
 static bool podman_has_failed(const struct scheduler_report *report, const struct registry_unit *unit)
 {

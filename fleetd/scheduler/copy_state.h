@@ -40,6 +40,8 @@ bool copy_awaits_restart(const struct scheduler_report *report); /* By Restart=.
 bool copy_has_failed(const struct scheduler_report *report);     /* It is launched and FAILED. */
 /* The copy has failed, or is launched and waits for RestartSec=. That ends when the restart is queued. */
 bool copy_is_failing(const struct scheduler_report *report);
+/* Its host starts the service again after each failure, until it runs steadily. */
+bool copy_is_relaunched(const struct scheduler_report *report);
 bool copy_is_masked(const struct scheduler_report *report);
 /* The unit's own program may have run; or its start has failed before that. Both are false while that is
  * unknown. */

@@ -146,6 +146,12 @@ struct failures {
     uint64_t due_ms;       /* When the failures must be reviewed. */
 };
 
+/* drains/arrival.h */
+struct arrivals {
+    struct timetable due;    /* The units whose fate changes if nothing happens. */
+    struct name_set healthy; /* The registry has yet to record that these have arrived. */
+};
+
 /* The moves that the leader makes by itself (drains/rebalance.h). */
 struct own_moves {
     uint64_t next_ms;     /* When the leader may move the next unit; UINT64_MAX: never. */
@@ -187,6 +193,7 @@ struct scheduler {
     struct moves moves;
     struct budget_state budget;
     struct failures failures;
+    struct arrivals arrivals;
     struct own_moves own_moves;
 
     /* The state of controllers (turn.c). Each is private to its directory. */

@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/discovery/served_ports.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
+#include "fleetd/scheduler/drains/arrival.h"
 #include "fleetd/scheduler/drains/budget.h"
 #include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/drains/handover.h"
@@ -192,6 +193,9 @@ static const struct controller controllers[] = {
 
     /* ASSIGN: marks the units whose wait may be over, and then sends the machines their assignments. */
     {.review = scheduler_review_successors},
+    {.review = scheduler_review_arrivals,
+     .deadline_ms = scheduler_arrivals_deadline_ms,
+     .done = scheduler_forget_arrivals},
     {.review = scheduler_review_takeovers}, /* Reads the due handovers, which the next row removes. */
     {.review = scheduler_review_handovers, .deadline_ms = scheduler_handovers_deadline_ms},
     {.review = scheduler_review_data_waits},

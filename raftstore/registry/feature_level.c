@@ -50,7 +50,7 @@ static const struct feature_level levels[] = {
             "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
     [15] = {"3.3.0",
             "rollouts that judge published URLs, the record of releases, the rollback of an application; "
-            "Compose services that get a schedule or replicas; "
+            "Compose services that get a schedule or replicas; the next machine after a failed move; "
             "AllPorts= and WaitsFor=; Publish=tcp://"},
 };
 
@@ -190,6 +190,9 @@ static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
 
 static unsigned level_of_schedule(const Fleet__Schedule *command)
 {
+    for (size_t i = 0; i < command->n_placements; i++)
+        if (command->placements[i]->arriving)
+            return FEATURE_LEVEL_ARRIVALS;
     for (size_t i = 0; i < command->n_placements; i++)
         if (command->placements[i]->kept != NULL || command->placements[i]->falls_back ||
             command->placements[i]->excused)

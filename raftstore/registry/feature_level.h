@@ -172,6 +172,8 @@
 #define FEATURE_LEVEL_REACH 15u
 /* A new revision fails on a host whose systemd prefers another file (legacy.h). */
 #define FEATURE_LEVEL_HOST_FILES 15u
+/* A unit that does not become healthy after a move tries the next machine. */
+#define FEATURE_LEVEL_ARRIVALS 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

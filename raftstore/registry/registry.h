@@ -97,6 +97,9 @@ struct registry_unit {
     /* A machine has started the unit since it became launched, so it no longer waits for its Needs= without a
      * limit. Recorded only for units that wait for others. */
     bool has_run;
+    /* The unit was healthy, fleet has moved it, and it has not been healthy since. Any change of the unit
+     * ends that (fleetd/scheduler/drains/arrival.h). */
+    bool is_arriving;
     bool shares_ports; /* Of a template: its instances may have one port on one machine (shared_ports.h). */
     /* Every copy that may still run is under a lease, because every content that a machine received had
      * OnDisconnect=stop. False if that is unknown, as after a snapshot by a version that did not record

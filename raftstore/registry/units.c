@@ -357,6 +357,7 @@ void registry_unit_set_tied_lease(struct registry *registry, const char *name, b
 
 void registry_unit_touch(struct registry *registry, struct registry_unit *unit)
 {
+    unit->is_arriving = false;
     unit->generation = registry->version;
     registry_update_copies(registry, unit);
     registry_home_update(registry, unit);
@@ -558,6 +559,7 @@ static void apply_placement(struct registry *registry, struct registry_unit *uni
     if (placement->falls_back)
         fall_back(registry, unit, placement->reason);
     place_unit(registry, unit, placement);
+    unit->is_arriving = placement->arriving;
     /* Below the level that names the kept copy, a handover lasts only from one move to the next placement. */
     if (placement->handover && (kept != NULL || moves))
         registry_copies_hand_over(registry, unit, kept, old);

@@ -110,7 +110,7 @@ static void call_list(struct systemd *systemd, const sd_bus_message *m, sd_bus_m
         sim_message_add_text(reply, "");
         sim_message_add_text(reply, found ? "loaded" : "not-found");
         sim_message_add_text(reply, sim_active_word(unit->state));
-        sim_message_add_text(reply, sim_sub_word(unit->state));
+        sim_message_add_text(reply, sim_unit_sub_word(unit));
         sim_message_add_text(reply, "");
         sim_message_add_text(reply, "/");
         sim_message_add_number(reply, unit->job_id);
@@ -245,10 +245,13 @@ static void call_get_all(struct systemd *systemd, const sd_bus_message *m, sd_bu
 {
     if (str_has_suffix(m->path, ".timer"))
         sim_timer_add_properties(sim_systemd_get(systemd, base_name(m->path)), reply);
+    else
+        sim_restart_add_properties(systemd, base_name(m->path), reply);
 }
 
 static void call_reset(struct systemd *systemd, struct sim_unit *unit)
 {
+    unit->limit_count = unit->restarts = 0;
     if (unit->state != SIM_FAILED)
         return;
     sim_unit_set_state(systemd, unit, SIM_INACTIVE);

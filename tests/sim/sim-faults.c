@@ -262,6 +262,24 @@ void deed_unit_dies(const struct sim_deed *deed)
         sim_systemd_meddle(host_a(deed), some_running(deed), true);
 }
 
+/* On all hosts, or on every second one. */
+static void strike(const struct sim_deed *deed, void (*fault)(struct sim_host *host, uint64_t ms))
+{
+    for (unsigned i = 0; i < sim.host_count; i++)
+        if (deed->variant < 3 || i % 2 == deed->variant % 2)
+            fault(&sim.hosts[i], deed->ms);
+}
+
+void deed_database_is_away(const struct sim_deed *deed)
+{
+    strike(deed, sim_database_is_away);
+}
+
+void deed_requirement_crashes(const struct sim_deed *deed)
+{
+    strike(deed, sim_base_crashes);
+}
+
 /* ---- configurations ---- */
 
 /* Changes agent_ttl on all hosts. */

@@ -138,6 +138,8 @@ static const char *check_unit_on(const struct registry_unit *unit, const struct 
         return UNLIKE("%s was not restarted on %s", unit->name, host->name);
     if (there->running && sim_unit_stops(unit) && !there->under_lease)
         return UNLIKE("%s runs without a lease on %s", unit->name, host->name);
+    if (runs && !there->running && !there->meddled && sim_unit_restarts(there))
+        return UNLIKE("law 49: %s has Restart=, and stays down on %s", unit->name, host->name);
     if (there->running != runs && !there->meddled)
         return UNLIKE("%s %s on %s", unit->name, runs ? "does not run" : "runs", host->name);
     return NULL;

@@ -24,8 +24,8 @@
  *     that was killed before systemd had answered requests a restart once more.)
  *  6. A placed unit is moved only off a host that this term's leader has declared lost, that was removed,
  *     that is being drained or shut down, or that the unit's text does not allow any more; off a host
- *     where the unit has failed, if it has a failure limit; or, with OnDisconnect=stop, off a host where
- *     fleetd has been silent for a ttl.
+ *     where the unit has failed, if it has a failure limit or has not been healthy since its move; or, with
+ * OnDisconnect=stop, off a host where fleetd has been silent for a ttl.
  *  7. No decision places two conflicting units on one host, or a unit apart from the unit in its MachineOf.
  *  8. A process under a lease has a larger fencing token than earlier ones on other hosts.
  *  9. A copy of a host, of its disk or of its machine id, is accepted only if the host has been silent.
@@ -49,6 +49,9 @@
  * 16. What systemd refuses because of the host's state is never told as a failure of the unit.
  *
  * 32. No two machines ever have one server id, even if one of them was removed.
+ *
+ * 49. When the faults are over, each launched service with Restart= runs without any command, unless an
+ * operator has stopped it on its host.
  *
  * sim-liar-run.c has laws 17 to 20, and swarm/swarm.h laws 21 to 25. sim_law_converged() checks the state
  * after the faults. */
@@ -175,7 +178,9 @@ static uint64_t digest_of(struct registry *registry)
              copy = registry_next_copy(copy)) {
             digest = checksum_text(digest, copy->machine_id);
             digest = checksum_text(digest, copy->content != NULL ? copy->content->hash : "");
-            digest = (digest ^ copy->generation << 8 ^ copy->role << 1 ^ units[i]->excused) * 31;
+            digest = (digest ^ copy->generation << 8 ^ copy->role << 1 ^ units[i]->excused ^
+                      (uint64_t)units[i]->is_arriving << 7) *
+                     31;
         }
         for (size_t j = 0; j < units[i]->revision_count; j++) {
             digest = checksum_text(digest, units[i]->revisions[j].content->hash);

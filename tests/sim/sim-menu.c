@@ -27,6 +27,7 @@
 #define LEAVE_EVERY 5u  /* One seed of that many has members that leave. */
 #define ROLL_EVERY  7u  /* One seed of that many has rollouts. */
 #define JOB_EVERY   4u  /* One seed of that many has jobs. */
+#define PLAIN_EVERY 3u  /* One seed of that many has no services with Restart=. */
 
 /* The first letter of a name selects the options: add_options() in sim-users.c. */
 static const char *const some_units[] = {"p0", "p1", "p2", "p3", "w0",    "w1",  "c0", "c1",
@@ -105,6 +106,13 @@ static const struct kind job_kinds[] = {
     {"submit-job", 10, deed_submit_job},
     {"change-job", 4, deed_change_job},
     {"end-job", 3, deed_end_job},
+};
+
+static const struct kind service_kinds[] = {
+    {"submit-services", 6, deed_submit_services},
+    {"change-service", 2, deed_change_service},
+    {"database-is-away", 5, deed_database_is_away},
+    {"requirement-crashes", 4, deed_requirement_crashes},
 };
 
 static const struct kind *some_kind(const struct kind *menu, size_t count)
@@ -200,6 +208,9 @@ size_t sim_menu_plan(uint64_t seed)
     if (seed % JOB_EVERY == 2)
         for (unsigned i = 0; i < 3; i++)
             add_deeds(job_kinds, ARRAY_SIZE(job_kinds), hosts_of(seed), span_ms);
+    if (seed % PLAIN_EVERY != 0)
+        for (unsigned i = 0; i < 2; i++)
+            add_deeds(service_kinds, ARRAY_SIZE(service_kinds), hosts_of(seed), span_ms);
     qsort(deeds, deed_count, sizeof *deeds, compare_deeds);
     return deed_count;
 }

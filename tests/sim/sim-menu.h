@@ -54,6 +54,8 @@ void deed_clock_jump(const struct sim_deed *deed);
 void deed_bus_breaks(const struct sim_deed *deed);
 void deed_operator_stops(const struct sim_deed *deed);
 void deed_unit_dies(const struct sim_deed *deed);
+void deed_database_is_away(const struct sim_deed *deed);
+void deed_requirement_crashes(const struct sim_deed *deed);
 
 void deed_change_ttl(const struct sim_deed *deed);
 void deed_change_voters(const struct sim_deed *deed);
@@ -80,6 +82,8 @@ void deed_destroy(const struct sim_deed *deed);
 void deed_destroy_and_submit(const struct sim_deed *deed);
 void deed_burst(const struct sim_deed *deed);
 void deed_restart_unit(const struct sim_deed *deed);
+void deed_submit_services(const struct sim_deed *deed);
+void deed_change_service(const struct sim_deed *deed);
 void deed_question(const struct sim_deed *deed);
 void deed_wait_for(const struct sim_deed *deed);
 

@@ -139,6 +139,16 @@ int sd_bus_message_read_array(sd_bus_message *m, char type, const void **ret, si
     return 1;
 }
 
+/* A list is one value, and has one name at most. */
+int sd_bus_message_read_strv(sd_bus_message *m, char ***ret)
+{
+    const char *name = m->values[m->next++].text;
+
+    *ret = xcalloc(2, sizeof **ret);
+    (*ret)[0] = name[0] != '\0' ? xstrdup(name) : NULL;
+    return 1;
+}
+
 int sd_bus_message_skip(sd_bus_message *m, const char *types)
 {
     m->next++;

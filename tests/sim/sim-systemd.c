@@ -98,6 +98,11 @@ const char *sim_sub_word(enum sim_state state)
     return words[state];
 }
 
+const char *sim_unit_sub_word(const struct sim_unit *unit)
+{
+    return unit->awaits_restart ? "auto-restart" : sim_sub_word(unit->state);
+}
+
 void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_state state, uint32_t run)
 {
     const struct sim_unit *unit = sim_systemd_unit(systemd->host, name);
@@ -108,7 +113,7 @@ void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_stat
     sim_message_add_text(m, "ActiveState");
     sim_message_add_text(m, sim_active_word(state));
     sim_message_add_text(m, "SubState");
-    sim_message_add_text(m, sim_sub_word(state));
+    sim_message_add_text(m, unit != NULL ? sim_unit_sub_word(unit) : sim_sub_word(state));
     if (run != 0) {
         sim_message_add_text(m, "InvocationID");
         sim_message_add_number(m, run);
@@ -116,6 +121,8 @@ void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_stat
     if (unit != NULL) {
         sim_message_add_text(m, "InactiveExitTimestamp");
         sim_message_add_number(m, unit->began_wall_ms * 1000);
+        sim_message_add_text(m, "InactiveExitTimestampMonotonic");
+        sim_message_add_number(m, unit->began_us);
     }
     sim_bus_post(systemd, NULL, m);
 }
@@ -139,7 +146,10 @@ void sim_unit_set_state(struct systemd *systemd, struct sim_unit *unit, enum sim
     if (unit->state == SIM_INACTIVE || unit->state == SIM_FAILED) {
         unit->began_ms = state == SIM_ACTIVATING ? sim.now_ms : unit->began_ms;
         unit->began_wall_ms = state == SIM_ACTIVATING ? wall_ms() : unit->began_wall_ms;
+        unit->began_us = state == SIM_ACTIVATING ? sim_stamp_us(systemd, 1) : unit->began_us;
     }
+    if (state != SIM_ACTIVATING)
+        unit->awaits_restart = false;
     if (state == SIM_ACTIVE)
         unit->active_ms = sim.now_ms;
     if (unit->state == SIM_ACTIVE)
@@ -305,9 +315,11 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
     sim_law_started(systemd->host, unit);
     if (sim.observer != NULL && sim.observer->began != NULL)
         sim.observer->began(systemd->host, unit);
-    if (sim_text_fails_on(systemd->host, text)) {
+    if (sim_text_fails_on(systemd->host, text) ||
+        (sim_unit_restarts(unit) && sim.now_ms < systemd->host->database_back_ms)) {
         fail_process(systemd, unit);
         end_job(systemd, unit, "failed");
+        sim_restart_later(systemd, unit);
     } else if (strstr(text, "oneshot") != NULL) {
         after(systemd, unit,
               work != NULL ? strtoull(work + strlen(SIM_WORK), NULL, 10) : 1 + sim_random(2000),
@@ -342,19 +354,42 @@ static void read_revision(struct systemd *systemd, struct sim_unit *unit)
     memcpy(unit->starting_hash, unit->loaded_hash, sizeof unit->starting_hash);
 }
 
+static void refuse_start(struct systemd *systemd, struct sim_unit *unit, const char *result)
+{
+    sim_note(systemd->host, "    %s is not started: %s", unit->name, result);
+    sim_law_failed(systemd->host, unit);
+    if (streq(result, "failed"))
+        sim_unit_set_state(systemd, unit, SIM_FAILED);
+    else if (unit->state == SIM_ACTIVATING)
+        sim_unit_set_state(systemd, unit, SIM_INACTIVE);
+    end_job(systemd, unit, result);
+    sim_keeper_check(systemd);
+}
+
 static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms)
 {
+    const bool is_restart = unit->awaits_restart;
+    const char *refusal;
+
     if (sim_unit_is_bound(unit) && systemd->keeper.state != SIM_ACTIVE) {
         unit->waits = true;
         sim_keeper_want(systemd);
         return;
     }
+    refusal = sim_restart_refusal(systemd, unit);
+    if (refusal != NULL) {
+        refuse_start(systemd, unit, refusal);
+        return;
+    }
+    unit->awaits_restart = false;
+    unit->restarts = is_restart ? unit->restarts : 0;
+    unit->exit_us = 0;
     unit->run = ++sim.last_run;
     unit->under_lease = sim_unit_is_bound(unit);
     unit->starts_leased = sim_text_stops(unit->text);
     unit->starting_ports = unit->loaded_ports;
     read_revision(systemd, unit);
-    if (unit->state == SIM_ACTIVATING && sim_is_job(unit->name)) /* Only the InvocationID is new. */
+    if (is_restart || (unit->state == SIM_ACTIVATING && sim_is_job(unit->name))) /* The state stays. */
         sim_systemd_signal(systemd, unit->name, unit->state, unit->run);
     sim_unit_set_state(systemd, unit, SIM_ACTIVATING);
     after(systemd, unit, ms, on_started);
@@ -441,6 +476,8 @@ void sim_systemd_keeper_is(struct systemd *systemd, bool active)
         unit->waits = false;
         if (active)
             activate(systemd, unit, 1 + sim_random(100));
+        else if (unit->awaits_restart)
+            refuse_start(systemd, unit, "dependency");
         else
             end_job(systemd, unit, "dependency");
     }
@@ -481,11 +518,13 @@ void sim_systemd_meddle(struct sim_host *host, struct sim_unit *unit, bool dies)
     if (unit->state != SIM_ACTIVE || unit->job != SIM_JOB_NONE)
         return;
     sim_note(host, "%s %s", unit->name, dies ? "dies" : "is stopped by an operator");
-    unit->meddled = true;
-    if (dies)
-        fail_process(host->systemd, unit);
-    else
+    unit->meddled = !dies || !sim_unit_restarts(unit);
+    if (!dies) {
         sim_unit_job(host->systemd, unit, SIM_JOB_STOP);
+        return;
+    }
+    fail_process(host->systemd, unit);
+    sim_restart_later(host->systemd, unit);
 }
 
 void sim_systemd_end_job(struct sim_host *host, struct sim_unit *unit, bool dies)

@@ -72,6 +72,11 @@ struct systemd {
     struct sim_unit *units;
     struct sim_helper *helpers;
     struct sim_keeper keeper;
+    struct {
+        bool is_down;
+        uint32_t restarts;
+        uint64_t entered_us, left_us;
+    } base; /* SIM_BASE */
     uint32_t last_job;
     unsigned starts;        /* How many were asked for. */
     uint64_t busy_until_ms; /* Keeps answers and signals in order. */
@@ -82,6 +87,7 @@ struct systemd {
 struct sim_unit *sim_systemd_get(struct systemd *systemd, const char *name); /* Added if it is missing. */
 const char *sim_active_word(enum sim_state state);                           /* ActiveState */
 const char *sim_sub_word(enum sim_state state);                              /* SubState */
+const char *sim_unit_sub_word(const struct sim_unit *unit);
 /* 'run': the unit's InvocationID; 0: none. */
 void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_state state, uint32_t run);
 
@@ -106,6 +112,14 @@ bool sim_is_helper(const char *name);
 /* Begins a start or a stop. Returns the job's id; 0: there is no such service. */
 uint32_t sim_helper_job(struct systemd *systemd, const char *name, bool stops);
 void sim_helpers_off(struct systemd *systemd);
+
+/* ---- sim-restarts.c ---- */
+
+uint64_t sim_stamp_us(const struct systemd *systemd, unsigned rank);
+void sim_restart_later(struct systemd *systemd, struct sim_unit *unit); /* Its process has failed. */
+/* Counts a start. Returns the result of its job if systemd refuses it, or NULL. */
+const char *sim_restart_refusal(const struct systemd *systemd, struct sim_unit *unit);
+void sim_restart_add_properties(const struct systemd *systemd, const char *name, sd_bus_message *reply);
 
 /* ---- sim-timers.c ---- */
 

@@ -57,6 +57,16 @@ static void add_disconnect(struct strbuf *body, unsigned variant)
         add_option(body, "Service", "TimeoutStopSec", times[variant]);
 }
 
+static const char *const restarting_units[] = {"a0", "a1", "b0", "q0", "l0"};
+
+static bool has_restart(const struct wish *wish)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(restarting_units); i++)
+        if (str_has_prefix(wish->unit, restarting_units[i]))
+            return true;
+    return false;
+}
+
 static const char *program_of(const struct wish *wish)
 {
     static const char *const flaky[VARIANT_COUNT] = {SIM_FALSE "-0", SIM_FALSE "-1", SIM_FALSE "-2",
@@ -64,7 +74,7 @@ static const char *program_of(const struct wish *wish)
 
     if (wish->unit[0] == 'f')
         return flaky[wish->variant];
-    return wish->variant == 3 ? SIM_FALSE : "/bin/sleep inf";
+    return wish->variant == 3 && !has_restart(wish) ? SIM_FALSE : "/bin/sleep inf";
 }
 
 /* Some texts have their mark in [X-Fleet]: they mean the same to systemd. */
@@ -94,10 +104,15 @@ static void add_options(struct strbuf *body, const struct wish *wish, uint64_t m
         add_option(body, "X-Fleet", "FailureLimitBurst", "1");
         add_option(body, "X-Fleet", "FailureLimitIntervalSec", wish->variant < 2 ? "20" : long_interval);
         break;
+    case 'b': add_option(body, "Unit", "BindsTo", SIM_BASE); break;
+    case 'q': add_option(body, "Unit", "Requires", SIM_BASE); break;
+    case 'l': add_disconnect(body, wish->variant); break;
     case 't': add_option(body, "X-Fleet", "MachineMetadata", "role=%i"); break;
     default: break;
     }
-    if (wish->variant == 1)
+    if (has_restart(wish))
+        add_option(body, "Service", "Restart", "always");
+    else if (wish->variant == 1)
         add_option(body, "Service", "Type", "oneshot");
     if (wish->variant == 2)
         add_option(body, "Install", "WantedBy", "multi-user.target");
@@ -186,6 +201,37 @@ void deed_restart_unit(const struct sim_deed *deed)
     wish->ticket = sim_law_asked(deed->unit, 0, "launched");
     sim_note(host_a(deed), "client: restart %s", deed->unit);
     sim_http(host_a(deed), "POST", "/fleet/v1/units", body, on_answer, wish);
+}
+
+/* ---- services with Restart= ---- */
+
+static struct sim_deed with_restarting_unit(const struct sim_deed *deed)
+{
+    struct sim_deed ret = *deed;
+
+    snprintf(ret.unit, sizeof ret.unit, "%s.service",
+             restarting_units[deed->mask % ARRAY_SIZE(restarting_units)]);
+    return ret;
+}
+
+void deed_submit_services(const struct sim_deed *deed)
+{
+    struct sim_deed one = *deed;
+
+    for (unsigned i = 0; i < 3; i++, one.mask++) {
+        const struct sim_deed named = with_restarting_unit(&one);
+
+        deed_submit(&named);
+    }
+}
+
+void deed_change_service(const struct sim_deed *deed)
+{
+    static void (*const changes[VARIANT_COUNT])(const struct sim_deed *) = {
+        deed_start, deed_stop, deed_load, deed_restart_unit, deed_destroy_and_submit, deed_destroy};
+    const struct sim_deed named = with_restarting_unit(deed);
+
+    changes[deed->variant](&named);
 }
 
 /* ---- questions ---- */

@@ -91,6 +91,7 @@ struct sim_host {
     bool gives_up;                     /* Its shutdown will be cancelled. */
     uint64_t bus_away_ms, bus_back_ms; /* How long fleetd last was without systemd, and until when. */
     bool disk_full;
+    uint64_t database_back_ms; /* Until then, each service with Restart= exits at once. */
     uint64_t disk_slow_ms;
 
     /* fleetd, while it runs. */
@@ -302,6 +303,12 @@ struct sim_unit {
     uint64_t elapsed_wall_ms; /* Of a timer: when it last elapsed; 0: it has not. */
     uint64_t due_wall_ms;     /* Of a timer: its next planned time. */
     bool awaits_service;      /* Of a timer: it has elapsed, and its service has not ended. */
+    /* With Restart= (sim-restarts.c). */
+    bool awaits_restart; /* It is SIM_ACTIVATING, and waits for RestartSec=. */
+    uint32_t restarts;
+    unsigned limit_count; /* Its starts since 'limit_since_ms'. */
+    uint64_t limit_since_ms;
+    uint64_t began_us, exit_us; /* systemd's monotonic time stamps. */
     uint32_t job_id;
     enum { SIM_JOB_NONE, SIM_JOB_START, SIM_JOB_STOP, SIM_JOB_RESTART } job;
     struct sim_unit *next;
@@ -352,6 +359,19 @@ void sim_systemd_meddle(struct sim_host *host, struct sim_unit *unit, bool dies)
 void sim_systemd_end_job(struct sim_host *host, struct sim_unit *unit, bool dies);
 /* Breaks the connection, for at least 'ms'. */
 void sim_systemd_hiccup(struct sim_host *host, uint64_t ms);
+
+/* ---- sim-restarts.c ---- */
+
+#define SIM_BASE     "base.service"
+#define SIM_RESTART  "Restart=always\n"
+#define SIM_REQUIRES "Requires=" SIM_BASE "\n"
+#define SIM_BINDS_TO "BindsTo=" SIM_BASE "\n"
+
+bool sim_unit_restarts(const struct sim_unit *unit);
+/* For 'ms', the host's services with Restart= exit at once. */
+void sim_database_is_away(struct sim_host *host, uint64_t ms);
+/* SIM_BASE crashes, and needs 'ms' to start again. */
+void sim_base_crashes(struct sim_host *host, uint64_t ms);
 
 /* ---- sim-timers.c ---- */
 

@@ -255,6 +255,13 @@ int systemd_read_properties(sd_bus_message *m, const struct systemd_property *pr
     return r;
 }
 
+int systemd_read_job_id(sd_bus_message *m, void *ret)
+{
+    const char *path;
+
+    return sd_bus_message_read(m, "v", "(uo)", ret, &path);
+}
+
 int systemd_read_invocation(sd_bus_message *m, void *ret)
 {
     const void *id;

@@ -101,5 +101,8 @@ struct systemd_property {
 /* Reads a dictionary "a{sv}", and skips all other properties. Stops at the first error. */
 int systemd_read_properties(sd_bus_message *m, const struct systemd_property *properties, size_t count);
 
+/* Reads the variant of the property Job into a uint32_t: the job's id; 0: the unit has none. */
+int systemd_read_job_id(sd_bus_message *m, void *ret);
+
 /* Reads the variant of an InvocationID into char[AGENT_INVOCATION_SIZE], unless the unit has none. */
 int systemd_read_invocation(sd_bus_message *m, void *ret);

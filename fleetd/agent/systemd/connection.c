@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/prepare/settings.h"
+#include "fleetd/agent/relaunch/relaunch.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/signals.h"
 
@@ -80,6 +81,7 @@ static void lost(struct agent *agent, const char *why)
     for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         agent_unit_set_idle(agent, unit);
         systemd_runs_doubt(unit);
+        relaunch_connection_lost(unit);
         unit->job.type = AGENT_JOB_NONE;
         unit->job.id = 0;
         unit->job.is_queued = false;

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/relaunch/relaunch.h"
 #include "fleetd/agent/systemd/call.h"
 
 /* Sets the load state that follows from a refused start. */
@@ -42,6 +43,7 @@ static void note_asked(struct agent *agent, struct local_unit *unit)
     unit->record.launched = true;
     unit->record.restart = unit->record.halfway = false;
     unit->record.served = (struct agent_served){0};
+    relaunch_note_start(unit);
     agent_unit_set_skipped(agent, unit, false);
     agent_unit_save_record(agent, unit);
     agent_unit_mark_unreported(agent, unit);
@@ -102,18 +104,25 @@ static bool may_join_start(const struct local_unit *unit)
     return unit->state.active == ACTIVE_STATE_DEACTIVATING && unit->job.type != AGENT_JOB_STOP;
 }
 
-/* Starts or restarts the unit. A person or a new placement is behind every start, so earlier failures,
- * perhaps of another content, must not make systemd refuse it: the start limit is reset. Restarts by
- * systemd itself stay limited. The reset also clears the result of the present run, so it would turn a failed
- * start that is still under way into a success. */
+/* Without a leader, the agent only ends the restart that it had begun, or repeats its last start. */
+static uint64_t generation_to_start(const struct local_unit *unit)
+{
+    if (unit->desired != AGENT_DESIRED_UNKNOWN)
+        return unit->generation;
+    return unit->record.halfway ? unit->record.restarting : unit->record.generation;
+}
+
+/* Starts or restarts the unit. A person, a new placement or a relaunch is behind every start, so earlier
+ * failures, perhaps of another content, must not make systemd refuse it: the start limit is reset. Restarts
+ * by systemd itself stay limited. The reset also clears the result of the present run, so it would turn a
+ * failed start that is still under way into a success. */
 static void send_start(struct agent *agent, struct local_unit *unit, bool restart)
 {
     if (restart || !may_join_start(unit))
         systemd_reset_failed(agent, unit->name);
     agent_unit_set_busy(agent, unit, false);
-    /* Without a leader, the agent ends only what it had begun for this generation. */
-    unit->job.generation =
-        unit->desired == AGENT_DESIRED_UNKNOWN ? unit->record.restarting : unit->generation;
+    unit->job.generation = generation_to_start(unit);
+    relaunch_note_request(agent, unit);
     note_first_start(agent, unit, restart);
     if (unit->record.halfway) {
         unit->record.start_sent = true;
@@ -202,6 +211,7 @@ static void send_stop(struct agent *agent, struct local_unit *unit)
 {
     agent_unit_set_busy(agent, unit, false);
     unit->record.launched = false;
+    unit->record.relaunch.stopped_us = agent->last_stop_us = uv_hrtime() / 1000;
     agent_unit_save_record(agent, unit);
     agent_records_flush(&agent->records);
     agent_log(unit->name, LOG_INFO, "stopping");

@@ -21,6 +21,7 @@
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
+#include "fleetd/agent/relaunch/relaunch.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/failure_reason.h"
@@ -130,6 +131,7 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
         set_queued(agent, unit, false);
         unit->outside.is_stopping = false;
         systemd_runs_job_removed(agent, unit, result);
+        relaunch_note_job(agent, unit, result);
     }
     if (unit == NULL || agent_unit_is_foreign(unit) || unit->job.type == AGENT_JOB_NONE || unit->job.id != id)
         return 0;
@@ -153,17 +155,11 @@ struct changes {
     enum active_state state;                /* Parsed from 'active'. */
     char invocation[AGENT_INVOCATION_SIZE]; /* Another one for each start of the unit. */
     uint64_t begin_us;     /* When the unit has left the state "inactive", by the wall clock. */
+    uint64_t up_us;        /* The same by CLOCK_MONOTONIC. */
     uint32_t job;          /* The id of the unit's job. */
     int condition;         /* Whether the unit's conditions were met. */
     uint64_t condition_us; /* When they were tested; 0: never. */
 };
-
-static int read_job_id(sd_bus_message *m, void *ret)
-{
-    const char *path;
-
-    return sd_bus_message_read(m, "v", "(uo)", ret, &path);
-}
 
 /* Returns false if the message could not be read to its end. */
 static bool read_changes(sd_bus_message *m, struct changes *ret)
@@ -173,7 +169,8 @@ static bool read_changes(sd_bus_message *m, struct changes *ret)
         {"SubState", &ret->sub, "s", NULL},
         {"InvocationID", ret->invocation, NULL, systemd_read_invocation},
         {"InactiveExitTimestamp", &ret->begin_us, "t", NULL},
-        {"Job", &ret->job, NULL, read_job_id},
+        {"InactiveExitTimestampMonotonic", &ret->up_us, "t", NULL},
+        {"Job", &ret->job, NULL, systemd_read_job_id},
         {"ConditionResult", &ret->condition, "b", NULL},
         {"ConditionTimestampMonotonic", &ret->condition_us, "t", NULL},
     };
@@ -273,6 +270,19 @@ static struct local_unit *find_own(const struct agent *agent, const char *name)
     return unit != NULL && !agent_unit_is_foreign(unit) ? unit : NULL;
 }
 
+/* A unit that is not the cluster's may be a helper, or a requirement. */
+static void note_host_unit(struct agent *agent, const char *name, sd_bus_message *m)
+{
+    struct changes c;
+
+    if ((agent->helpers.all == NULL && !name_set_has(&agent->awaited, name)) || !read_changes(m, &c) ||
+        c.active == NULL)
+        return;
+    helpers_note_state(agent, name, c.active);
+    if (active_state_from_string(c.active) == ACTIVE_STATE_ACTIVE)
+        relaunch_note_active(agent, name);
+}
+
 static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     _cleanup_(freep) char *name = read_subject(data, m);
@@ -283,8 +293,8 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     uint64_t run;
     bool whole;
 
-    if (!is_keeper && unit == NULL && agent->helpers.all != NULL && read_changes(m, &c) && c.active != NULL)
-        helpers_note_state(agent, name, c.active);
+    if (!is_keeper && unit == NULL)
+        note_host_unit(agent, name, m);
     if (!is_keeper && (unit == NULL || agent_unit_is_foreign(unit)))
         return 0;
     whole = read_changes(m, &c);
@@ -312,8 +322,10 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         systemd_runs_note_states(agent, unit, c.invocation, c.begin_us / 1000);
     }
     note_conditions(agent, unit, &c);
-    if (c.active != NULL)
+    if (c.active != NULL) {
         agent_unit_check_recovery(agent, unit);
+        relaunch_note_states(agent, unit, c.up_us, c.job != 0);
+    }
     if (whole)
         unit->job.signalled = true;
     agent_unit_mark_dirty(agent, unit);

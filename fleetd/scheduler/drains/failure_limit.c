@@ -19,6 +19,9 @@
 /* How many units are checked along MachineOf, all in all. Groups are small. */
 #define FOLLOWED_MAX 64u
 
+/* Machines that a unit without an old copy avoids at a time. The cause may be the same on thousands. */
+#define AVOIDED_MAX 8u
+
 #define ARRIVAL_MS 60000u /* From a placement to the begin of the preparation, at most. */
 
 /* From the unit's own options, or else from the cluster's settings. */
@@ -197,14 +200,21 @@ void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_u
                      xasprintf("%s on %s: %s", what, scheduler_hostname(scheduler, unit->target), why), out);
 }
 
-/* A service that has run for longer than its peer's first preparation can take is not moved for that peer. */
+/* A service that has run for longer than its peer's first preparation can take is not moved for that peer.
+ * Nor is one that would have to stop first, if the peer is only a job. */
 static bool is_established(const struct scheduler *scheduler, const struct registry_unit *unit,
                            const struct registry_unit *peer)
 {
-    return str_has_suffix(unit->name, ".service") &&
-           copy_serves(scheduler_report(scheduler, unit->target, unit->name)) &&
-           scheduler_wall_ms(scheduler) >
-               unit->placed_wall_ms + ARRIVAL_MS + prepare_timeout_ms(&peer->requirements->prepare);
+    const bool stops_first =
+        scheduler_needs_lease(unit) || requirements_glob_any(&unit->requirements->conflicts, unit->name);
+
+    if (!str_has_suffix(unit->name, ".service") ||
+        !copy_serves(scheduler_report(scheduler, unit->target, unit->name)))
+        return false;
+    if (stops_first && (peer->requirements->job.ends || scheduler_is_job(peer)))
+        return true;
+    return scheduler_wall_ms(scheduler) >
+           unit->placed_wall_ms + ARRIVAL_MS + prepare_timeout_ms(&peer->requirements->prepare);
 }
 
 void scheduler_avoid_with_peer(struct scheduler *scheduler, const struct registry_unit *unit,
@@ -239,7 +249,10 @@ void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
     const struct scheduler_report *report =
         failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
 
+    if (copy_serves(report) && failing->peer != NULL)
+        scheduler_want_review(scheduler); /* It may be established now. */
     if (report == NULL || failing->other == NULL || failing->peer != NULL || scheduler_is_job(unit) ||
+        (unit->is_arriving && !registry_in_handover(unit)) ||
         scheduler_lacks_port_or_url(scheduler, host_find(scheduler->hosts, unit->target), unit) ||
         (copy_outcome(report, unit) != OUTCOME_ACTIVE && !is_done_with(report, unit)))
         return;
@@ -292,6 +305,19 @@ const struct failing *scheduler_avoids(const struct scheduler *scheduler, const 
     const struct failing *failing = known != NULL ? find_record(known, machine_id) : NULL;
 
     return failing != NULL && failing->avoided ? failing : NULL;
+}
+
+bool scheduler_may_avoid_target(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    unsigned avoided = 0;
+
+    if (scheduler_avoids(scheduler, unit, unit->target) != NULL || unit->requirements->has_machine_id ||
+        registry_binding(scheduler->registry, unit) != NULL)
+        return false;
+    for (const struct failing *failing = scheduler_failures(scheduler, unit->name); failing != NULL;
+         failing = failing->next)
+        avoided += failing->avoided;
+    return avoided < AVOIDED_MAX;
 }
 
 char *scheduler_avoided_text(const struct scheduler *scheduler, const struct registry_unit *unit,

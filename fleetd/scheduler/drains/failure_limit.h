@@ -63,7 +63,7 @@ void scheduler_count_failure(struct scheduler *scheduler, const struct host *hos
 /* A run of the job has failed on its machine, which it avoids from now on. */
 void scheduler_avoid_after_run(struct scheduler *scheduler, const struct registry_unit *unit,
                                struct effects *out);
-/* A job's machine cannot start it, which is no failure of the job; or a unit that is handed over cannot run
+/* A job's machine cannot start it, which is no failure of the job; or a unit that has moved cannot run
  * on its new machine. It avoids the machine from now on. 'what' is for people: "could not start", "was
  * interrupted"; 'why' is the reason. */
 void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_unit *unit, const char *what,
@@ -71,7 +71,8 @@ void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_u
 /* The unit leaves its machine together with 'peer', which avoids it. */
 void scheduler_avoid_with_peer(struct scheduler *scheduler, const struct registry_unit *unit,
                                const char *peer, struct effects *out);
-/* If a service is active on such a machine after all, it has no reason to leave it any more. */
+/* If a service is active on such a machine after all, it has no reason to leave it any more. One that is
+ * arriving must be healthy first (arrival.h). */
 void scheduler_forget_unable(struct scheduler *scheduler, const char *name);
 /* Counts the units that lie failed on the host: they had failed before there was a limit, or before this
  * leader began, and are not reported again. */
@@ -100,6 +101,8 @@ bool scheduler_may_restart(const struct scheduler *scheduler, const struct regis
 /* The record because of which the unit avoids the machine; NULL: it does not avoid it. */
 const struct failing *scheduler_avoids(const struct scheduler *scheduler, const struct registry_unit *unit,
                                        const char *machine_id);
+/* Whether it may help that a unit without an old copy begins to avoid its machine. */
+bool scheduler_may_avoid_target(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* That record in words: "has failed 3 times within 10min on host-a (...)". The caller owns the text. */
 char *scheduler_failing_text(const struct scheduler *scheduler, const struct failing *failing);
 

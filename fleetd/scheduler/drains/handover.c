@@ -27,6 +27,9 @@ bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct reg
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
 
+    /* A service that keeps crashing is active for a moment each time. */
+    if (unit->is_arriving && scheduler_avoids(scheduler, unit, unit->target) != NULL)
+        return false;
     /* Two active timers would both start their service. */
     return host != NULL && !scheduler_is_job(unit) && unit->requirements->timer_starts == NULL &&
            is_active_on(scheduler, host, unit) && !scheduler_conflicts_with_itself(unit) &&

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/drains/arrival.h"
 #include "fleetd/scheduler/drains/budget.h"
 #include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/drains/handover.h"
@@ -88,6 +89,7 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
     placement->handover = handover;
     placement->kept = handover ? scheduler_name_kept_copy(scheduler, unit, !stays) : NULL;
     placement->excused = to == NULL && is_excused(scheduler, unit);
+    placement->arriving = scheduler_will_be_arriving(scheduler, unit, stays);
     placement->leased = stays && scheduler_becomes_leased(scheduler, unit);
     placement->interrupts = !stays && scheduler_interrupts(scheduler, unit);
     return placement;
@@ -107,9 +109,11 @@ static bool add_fall_back(struct scheduler *scheduler, struct schedule *schedule
     Fleet__Placement *placement =
         add_placement(scheduler, schedule, unit, registry_kept_copy(unit)->machine_id, reason, false);
 
-    if (placement != NULL)
-        placement->falls_back = true;
-    return placement != NULL;
+    if (placement == NULL)
+        return false;
+    placement->falls_back = true;
+    placement->arriving = false;
+    return true;
 }
 
 /* Whether a silent machine would accept the unit if it answered. Soon it answers, or does not count any more.
@@ -319,9 +323,10 @@ static bool add_update(struct scheduler *scheduler, struct schedule *schedule, s
 {
     _cleanup_(freep) char *again = scheduler_try_reason(scheduler, unit);
     const bool falls_back = scheduler_must_fall_back(scheduler, unit);
+    const bool has_arrived = name_set_has(&scheduler->arrivals.healthy, unit->name) && unit->is_arriving;
     Fleet__Placement *placement;
 
-    if ((again == NULL && !falls_back && !scheduler_needs_update(scheduler, unit)) ||
+    if ((again == NULL && !falls_back && !has_arrived && !scheduler_needs_update(scheduler, unit)) ||
         !name_set_add(seen, unit->name))
         return true;
     if (schedule->update_count++ == UPDATES_MAX) {
@@ -394,6 +399,11 @@ static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_LEASED_OPEN, "")
         if (!add_update(scheduler, schedule, &seen, unit))
             return;
+    NAME_SET_FOREACH (entry, &scheduler->arrivals.healthy) {
+        unit = registry_unit(scheduler->registry, entry->name);
+        if (unit != NULL && unit->target[0] != '\0' && !add_update(scheduler, schedule, &seen, unit))
+            return;
+    }
     review_moved(scheduler);
     NAME_SET_FOREACH (entry, &scheduler->moves.moved)
         if (!add_update(scheduler, schedule, &seen, registry_unit(scheduler->registry, entry->name)))

@@ -11,9 +11,6 @@
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "raftstore/registry/move/moves.h"
 
-/* Machines that a unit without an old copy avoids at a time. The cause may be the same on thousands. */
-#define AVOIDED_MAX 8u
-
 struct group {
     const struct registry_unit *units[TIED_MAX];
     size_t count;
@@ -124,17 +121,8 @@ static void avoid_target(struct scheduler *scheduler, const struct registry_unit
 static void review_assigned(struct scheduler *scheduler, const struct registry_unit *unit,
                             struct effects *out)
 {
-    unsigned avoided = 0;
-
-    if (!scheduler_cannot_prepare(scheduler, unit) ||
-        scheduler_avoids(scheduler, unit, unit->target) != NULL ||
-        registry_binding(scheduler->registry, unit) != NULL || unit->requirements->has_machine_id ||
-        scheduler_has_fallback(scheduler, unit))
-        return;
-    for (const struct failing *failing = scheduler_failures(scheduler, unit->name); failing != NULL;
-         failing = failing->next)
-        avoided += failing->avoided;
-    if (avoided < AVOIDED_MAX)
+    if (scheduler_cannot_prepare(scheduler, unit) && scheduler_may_avoid_target(scheduler, unit) &&
+        !scheduler_has_fallback(scheduler, unit))
         avoid_target(scheduler, unit, scheduler_report(scheduler, unit->target, unit->name)->error, out);
 }
 

@@ -68,7 +68,8 @@ void restarts_expire(const struct scheduler *scheduler, struct subject *unit)
         const struct scheduler_report *report =
             scheduler_report(scheduler, name_map_name(restarts), unit->name);
 
-        if (report == NULL || report->restarts == 0 || restarts->newest_step * STEP_MS <= scheduler->now_ms)
+        if (report == NULL || report->restarts == 0 || copy_is_relaunched(report) ||
+            restarts->newest_step * STEP_MS <= scheduler->now_ms)
             name_map_remove(&unit->restarts, restarts);
     }
 }

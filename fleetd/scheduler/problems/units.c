@@ -473,6 +473,26 @@ static bool runs_again(const struct registry_unit *unit, const struct copy_statu
             copy_phase(report) == PHASE_STOPPING);
 }
 
+/* All attempts are one problem, which ends when the service runs steadily. */
+static void find_in_relaunched(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               const struct copy_status *copy, struct findings *out)
+{
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
+    _cleanup_(freep) char *failure = NULL;
+
+    if (copy->outcome == OUTCOME_FAILED)
+        failure = xstrdup(copy->reason);
+    else if (copy_has_failed(report))
+        failure = scheduler_failure_text(scheduler, copy->host->id, unit, report);
+    else if (copy_is_up(report) && report->details->last_exit[0] != '\0')
+        failure = xasprintf("it last ended with %s", report->details->last_exit);
+    add_for_copy(out, PROBLEM_UNIT_FAILED, copy,
+                 failure != NULL
+                     ? xasprintf("%.*s; %s", (int)(strlen(failure) - str_has_suffix(failure, ".")), failure,
+                                 report->details->relaunch)
+                     : xstrdup(report->details->relaunch));
+}
+
 static void find_in_copy(const struct scheduler *scheduler, const struct registry_unit *unit,
                          const struct copy_status *copy, struct findings *out)
 {
@@ -480,6 +500,11 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
 
     if (has_ended_with_shutdown(copy)) {
         add_unknown(copy->host, out);
+        return;
+    }
+    if (has_report && !copy->blocked && unit->desired == UNIT_STATE_LAUNCHED &&
+        copy_is_relaunched(host_report(copy->host, unit->name))) {
+        find_in_relaunched(scheduler, unit, copy, out);
         return;
     }
     if (prepares_again(scheduler, unit, copy) ||
@@ -743,6 +768,7 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
     if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL ||
         copy_has_run(host_report(host, name)) || is_shadowed(unit, host_report(host, name)) ||
+        copy_is_relaunched(host_report(host, name)) ||
         (home != NULL && scheduler_rival(scheduler, home) != RIVAL_NONE))
         return false;
     return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));

@@ -14,9 +14,10 @@
 #define SHORT_RECORDS_LEVEL 13u
 
 /* A restored unit must own its texts, so they cannot be in this list. */
-#define UNIT_FIELDS(F)                                                                       \
-    F(excused), F(generation), F(token), F(restart), F(stop_ms), F(leased), F(leased_since), \
-        F(placed_wall_ms), F(set), F(has_run), F(shares_ports), F(served_ports), F(lease_deferred_at)
+#define UNIT_FIELDS(F)                                                                                 \
+    F(excused), F(generation), F(token), F(restart), F(stop_ms), F(leased), F(leased_since),           \
+        F(placed_wall_ms), F(set), F(has_run), F(shares_ports), F(served_ports), F(lease_deferred_at), \
+        F(is_arriving)
 #define REVISION_FIELDS(F)                                                                                  \
     F(number), F(healthy), F(back), F(at_once), F(canary), F(unfinished), F(resumed), F(since), F(restart), \
         F(file_replicas), F(wall_ms), F(changed_wall_ms), F(user), F(message), F(reason), F(stalled_ms),    \

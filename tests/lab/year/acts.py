@@ -702,6 +702,45 @@ def restart_fleetd(judge: Judge, role: str) -> None:
     judge.require(2, list(map(judge.site.host, judge.site.names)) == homes, "a restart of fleetd has moved data")
 
 
+@act(("start-limit", "requirement"), seeds="12")
+def service_outage(judge: Judge, kind: str) -> None:
+    """A helper of the blog goes down with something that it needs on its host, and returns without a command."""
+    host, ready = judge.site.host("blog"), "/run/year-ready"
+    tie = "[Unit]\nBindsTo=year-base.service\nAfter=year-base.service\n" if kind == "requirement" else ""
+    commands = f"[Service]\nRestart=always\nExecStartPre=/bin/test -e {ready}\nExecStart=/bin/sleep infinity\n"
+    host.write(ready, "")
+    host.write("/run/systemd/system/year-base.service", commands + "RestartSec=3\n")
+    with blog_with(judge, {"blog-helper.service": f"{tie}{commands}[X-Fleet]\nMachineID={host.machine_id}\nUpdateWatchSec=1s\n"}):
+        host.run(["rm", ready])
+        host.systemctl("kill", "--signal=KILL", "year-base" if tie else "blog-helper")
+        is_told = holds_within(SERVE_S, lambda: any("fleet starts it again" in each["reason"] for each in judge.site.problems()))
+        judge.require(3, is_told, "no problem says when the helper starts again")
+        host.write(ready, "")
+        judge.require(3, holds_within(RECOVER_S, lambda: host.is_active("blog-helper.service")), "the helper stays down")
+    host.systemctl("stop", "year-base")
+
+
+@act(seeds="3")
+def program_is_missing(judge: Judge) -> None:
+    """Another unit takes the place of a helper of the blog. The first host that the helper gets lacks its program."""
+    home, lacking, able = judge.site.servers
+    helper = "[Service]\nRestart=always\nExecStart=/run/year-program infinity\n[X-Fleet]\nUpdateWatchSec=2s\n"
+    other = f"[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID={home.machine_id}\nReplaces=blog-helper.service\n"
+    for host in (home, able):
+        host.run(["ln", "-sf", "/bin/sleep", "/run/year-program"])
+    judge.run(f"fleetctl cordon {lacking.name} {able.name}")
+    with blog_with(judge, {"blog-helper.service": helper}):
+        judge.site.write("evictor.service", other)
+        judge.run(f"fleetctl uncordon {lacking.name}; fleetctl start evictor.service")
+        has_failed = holds_within(RECOVER_S, lambda: lacking.show("blog-helper.service", "ActiveState") == "failed")
+        judge.require(4, has_failed, f"the helper has not gone to {lacking.name}")
+        judge.run(f"fleetctl uncordon {able.name}")
+        judge.require(3, holds_within(RECOVER_S, lambda: able.is_active("blog-helper.service")), "the helper stays down")
+    judge.run("fleetctl destroy evictor.service; rm evictor.service")
+    for host in (home, able):
+        host.run(["rm", "/run/year-program"])
+
+
 @act(HOSTS, overlaps=["release blog"], seeds="12233")
 def drain(judge: Judge, role: str) -> None:
     host = judge.site.host(role)

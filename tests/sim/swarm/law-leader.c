@@ -92,7 +92,8 @@ static bool is_something_due(void)
     for (size_t i = 0; i < count; i++) {
         const struct requirements *rules = units[i]->requirements;
         const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
-                                rules->failure_burst > 0 || laws.has_failure_limit || rebalances;
+                                rules->failure_burst > 0 || laws.has_failure_limit || rebalances ||
+                                units[i]->is_arriving;
 
         if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]) ||
             may_be_prepared_anew(units[i]) || has_unprepared_mirror(units[i]))

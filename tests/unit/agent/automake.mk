@@ -7,6 +7,7 @@ UNIT_TESTS += \
 	tests/unit/agent/test-plan \
 	tests/unit/agent/test-ports \
 	tests/unit/agent/test-reach \
+	tests/unit/agent/test-relaunch-rules \
 	tests/unit/agent/test-revision \
 	tests/unit/agent/test-runs \
 	tests/unit/agent/test-state-file \

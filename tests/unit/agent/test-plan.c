@@ -126,6 +126,25 @@ static void test_every_operation_is_lawful(void **state)
     }
 }
 
+/* A relaunch starts only a unit that is to run, and that has its lease and no job. It stops nothing. */
+static void test_a_relaunch_only_starts(void **state)
+{
+    for (unsigned n = 0; n < FACTS_COUNT; n++) {
+        struct agent_facts f = facts_of(n);
+        const enum agent_op usual = agent_plan_unit(&f);
+        enum agent_op op;
+
+        f.relaunch = AGENT_RELAUNCH_START;
+        op = agent_plan_unit(&f);
+        if (op == usual || agent_facts_up(&f))
+            continue;
+        assert_true(f.desired == AGENT_DESIRED_LAUNCHED || f.desired == AGENT_DESIRED_UNKNOWN);
+        assert_true(f.known && !f.busy && f.job == AGENT_JOB_NONE);
+        assert_true(op != AGENT_OP_START || (!f.no_lease && f.linked && f.stale == AGENT_STALE_NO));
+        assert_true(op != AGENT_OP_STOP && op != AGENT_OP_RESTART && op != AGENT_OP_REMOVE);
+    }
+}
+
 /* Changes the facts as systemd does after an operation. */
 static void carry_out(struct agent_facts *f, enum agent_op op)
 {
@@ -498,6 +517,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_operation_is_lawful),
+        cmocka_unit_test(test_a_relaunch_only_starts),
         cmocka_unit_test(test_every_state_converges),
         cmocka_unit_test(test_rows),
         cmocka_unit_test(test_batch_is_ordered),

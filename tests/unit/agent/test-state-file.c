@@ -72,6 +72,7 @@ static void test_records(void **state)
                                         .stops_with_lease = true,
                                         .start_sent = true,
                                         .served = {.ports = 5, .has_stopped = true},
+                                        .relaunch = {7, 8, 20000, RELAUNCH_REQUIREMENT, true},
                                         .displaced = true};
     struct agent_records records;
     struct seen seen = {0};
@@ -87,7 +88,7 @@ static void test_records(void **state)
     assert_int_equal(seen.count, 0);
 
     seen = read_file(path);
-    assert_int_equal(seen.count, 6); /* Each further line of a record repeats it. */
+    assert_int_equal(seen.count, 7); /* Each further line of a record repeats it. */
     assert_int_equal(seen.forgotten, 1);
     assert_string_equal(seen.name, "a.service");
     assert_string_equal(seen.record.hash, record.hash);
@@ -101,6 +102,9 @@ static void test_records(void **state)
     assert_true(seen.record.displaced && seen.record.earlier_run && seen.record.stops_with_lease);
     assert_int_equal(seen.record.served.ports, 5);
     assert_true(seen.record.served.has_stopped);
+    assert_true(seen.record.relaunch.up_us == 7 && seen.record.relaunch.stopped_us == 8);
+    assert_int_equal(seen.record.relaunch.pause_ms, 20000);
+    assert_true(seen.record.relaunch.cause == RELAUNCH_REQUIREMENT && seen.record.relaunch.was_stopped);
     unlink(path);
 }
 
