@@ -115,10 +115,12 @@ def test_changing_replicas_loses_no_request(cluster: Cluster) -> None:
 @lab_test(tier="long", hosts=3, deadline_s=900)
 def test_a_scheduled_job_runs_once_for_each_due_time(cluster: Cluster) -> None:
     image = with_addresses(cluster).push("job:1", Image("job"))
-    project = Project(cluster, "shop", {"report": {"image": image, "restart": "always", "x-fleet": {"UpdateWatchSec": "100ms"}}})
+    keys = {"RestrictServices": "no"}  # The ledger is on a host.
+    project = Project(cluster, "shop", {
+        "report": {"image": image, "restart": "always", "x-fleet": keys | {"UpdateWatchSec": "100ms"}}})
     desk, daemon = project.host, project.file["services"]["report"]
     job = daemon | {"command": f"sh -c 'wget -qO- http://{desk.ip}:9000/$$VERSION'", "environment": {"VERSION": "1"},
-                    "x-fleet": {"OnCalendar": f"*:*:0/{PERIOD_S}", "RestrictServices": "no"}}  # The ledger is on a host.
+                    "x-fleet": keys | {"OnCalendar": f"*:*:0/{PERIOD_S}"}}
 
     def runs() -> list[tuple[int, str]]:
         """The due time of each, in periods, and its version."""
@@ -136,7 +138,7 @@ def test_a_scheduled_job_runs_once_for_each_due_time(cluster: Cluster) -> None:
     start_program(desk, "ledger", LEDGER)
     project.run(f"fleetctl cordon {desk.name}")
     project.apply(starts="report")
-    project.file["services"]["report"] = job | {"x-fleet": {"OnCalendar": "yearly"}}
+    project.file["services"]["report"] = job | {"x-fleet": keys | {"OnCalendar": "yearly"}}
     print(project.apply())
     assert not project.containers() and not runs()
     print(project.run("fleetctl status shop/", 0, "shop is running", "scheduled", "yearly"))
