@@ -16,9 +16,21 @@
 
 #define COPIES_MAX 1000 /* As many replicas as a template may have. */
 
-static bool avoids_any(const struct plan_unit *unit)
+static bool lacks_device_of_follower(const struct planner *p, uint32_t id, uint32_t machine)
 {
-    return unit->avoided_count > 0 || unit->last_resort != NULL || unit->avoids_reboots;
+    const struct id_list *followers = &p->cluster.units[id].ties->followers;
+
+    for (size_t i = 0; i < followers->count; i++)
+        if (fit_missing_device(p->cluster.machines[machine],
+                               p->cluster.units[followers->items[i]].facts->requirements) != NULL)
+            return true;
+    return false;
+}
+
+static bool avoids_any(const struct cluster_unit *unit)
+{
+    return unit->facts->avoided_count > 0 || unit->facts->last_resort != NULL ||
+           unit->facts->avoids_reboots || unit->ties->followers.count > 0;
 }
 
 /* 0: the unit does not avoid the machine. It takes a machine with a higher number only if no other fits. */
@@ -26,6 +38,8 @@ static uint32_t avoidance(const struct planner *p, uint32_t id, uint32_t machine
 {
     const struct plan_unit *unit = p->cluster.units[id].facts;
 
+    if (lacks_device_of_follower(p, id, machine))
+        return 4;
     if (unit->last_resort != NULL && streq(unit->last_resort, p->cluster.machines[machine]->id))
         return 3;
     for (size_t i = 0; i < unit->avoided_count; i++)
@@ -39,7 +53,7 @@ void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct
     const struct cluster_unit *unit = &p->cluster.units[id];
     uint32_t *item = ret->items;
 
-    *item++ = avoids_any(unit->facts) ? avoidance(p, id, machine) : 0;
+    *item++ = avoids_any(unit) ? avoidance(p, id, machine) : 0;
     *item++ = spread_unmet(p, machine);
     for (size_t i = 0; i < p->spread.spread_count; i++)
         *item++ = spread_instances(p, i, machine);

@@ -4,11 +4,13 @@
 #include "constraints/fit.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/credentials/missing.h"
+#include "units/quadlet/devices.h"
 
 #define SHORT_ID_SIZE 8
 
@@ -22,6 +24,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_PODMAN] = "no Podman",
     [FIT_PODMAN_VERSION] = "Podman too old",
     [FIT_METADATA] = "MachineMetadata",
+    [FIT_DEVICE] = "device missing",
     [FIT_CREDENTIAL] = "credential not allowed",
     [FIT_MACHINE_OF] = "MachineOf",
     [FIT_CONFLICTS] = "Conflicts",
@@ -98,7 +101,7 @@ bool fit_has_same_labels(const struct plan_machine *a, const struct plan_machine
     for (size_t i = 0; i < a->label_count && a->label_count == b->label_count; i++)
         if (!streq(a->labels[i].key, b->labels[i].key) || !streq(a->labels[i].value, b->labels[i].value))
             return false;
-    return a->label_count == b->label_count &&
+    return a->label_count == b->label_count && a->reports_devices == b->reports_devices &&
            (a->hostname != NULL && b->hostname != NULL ? streq(a->hostname, b->hostname)
                                                        : a->hostname == b->hostname);
 }
@@ -177,18 +180,39 @@ static enum fit fit_podman(const struct plan_machine *m, const struct quadlet *q
     return FIT_PODMAN_VERSION;
 }
 
+/* The plan does not know where a global unit runs already. So only a machine's own word takes it away. */
+const char *fit_missing_device(const struct plan_machine *m, const struct requirements *r)
+{
+    const struct strlist *devices = quadlet_devices(r->quadlet);
+
+    if (devices->count == 0 || !m->reports_devices ||
+        (r->global && fit_find_label(m, DEVICES_CHECKED_KEY) == NULL))
+        return NULL;
+    for (size_t i = 0; i < devices->count; i++) {
+        char key[sizeof DEVICE_KEY_PREFIX + DEVICE_NAME_MAX];
+        const char *state;
+
+        snprintf(key, sizeof key, DEVICE_KEY_PREFIX "%s", devices->items[i]);
+        state = fit_find_label(m, key) ?: "";
+        if (!streq(state, DEVICE_PRESENT) && !(r->global && streq(state, DEVICE_GONE)))
+            return devices->items[i];
+    }
+    return NULL;
+}
+
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)
 {
     for (size_t i = 0; i < r->metadata_count; i++)
         if (!requirements_metadata_allows(&r->metadata[i], fit_find_label(m, r->metadata[i].key)))
             return false;
-    return fit_podman(m, r->quadlet, NULL) == FIT_YES;
+    return fit_podman(m, r->quadlet, NULL) == FIT_YES && fit_missing_device(m, r) == NULL;
 }
 
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why)
 {
     enum fit fit = r->has_machine_id ? fit_id(c, r->machine_id, machine, placed, why) : FIT_YES;
+    const char *device;
 
     if (fit == FIT_YES)
         fit = fit_podman(c->machines[machine], r->quadlet, why);
@@ -203,5 +227,10 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
             explain_metadata(&r->metadata[i], value, why);
         return FIT_METADATA;
     }
-    return fit_credentials(c, r, machine, placed, why);
+    device = placed ? NULL : fit_missing_device(c->machines[machine], r);
+    if (device == NULL)
+        return fit_credentials(c, r, machine, placed, why);
+    if (why != NULL)
+        strbuf_addf(why, "the machine lacks the device %s", device);
+    return FIT_DEVICE;
 }

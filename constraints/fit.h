@@ -16,6 +16,7 @@ enum fit {
     FIT_PODMAN,
     FIT_PODMAN_VERSION,
     FIT_METADATA,
+    FIT_DEVICE,
     FIT_CREDENTIAL,
     FIT_MACHINE_OF,
     FIT_CONFLICTS,
@@ -39,13 +40,16 @@ bool fit_has_same_labels(const struct plan_machine *a, const struct plan_machine
 /* The word for a summary: "MachineMetadata". Static. */
 const char *fit_to_string(enum fit fit);
 
-/* Checks MachineID, MachineMetadata and the machines of credentials. Appends the
- * reason to 'why', which may be NULL. 'placed': the unit is there already. Then a prefix in its MachineID
- * still counts if the id of a machine that has joined since begins with it, too. */
+/* Checks MachineID, MachineMetadata, devices and the machines of credentials. Appends the reason to 'why',
+ * which may be NULL. 'placed': the unit is there already. Then it stays without its devices, and a prefix in
+ * its MachineID still counts if the id of a machine that has joined since begins with it, too. */
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why);
 
-/* Checks only MachineMetadata and Podman's version. */
+/* The first of the unit's devices that the machine lacks; NULL: none. Borrowed from 'r'. */
+const char *fit_missing_device(const struct plan_machine *m, const struct requirements *r);
+
+/* Checks only MachineMetadata, devices and Podman's version. */
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r);
 
 /* Which credential keeps the unit off the machine, if any. 'placed': the unit is there. */

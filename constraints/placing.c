@@ -201,6 +201,9 @@ static enum fit fit_on(const struct planner *p, uint32_t id, uint32_t machine, b
     fit = fit_machine(&p->cluster, unit->facts->requirements, machine, p->places[id].origin == machine, NULL);
     if (fit != FIT_YES)
         return fit;
+    /* A unit that has lost its place needs its devices to get it back. */
+    if (fit_missing_device(m, unit->facts->requirements) != NULL && p->places[id].machine != machine)
+        return FIT_DEVICE;
     for (size_t i = 0; i < unit->ties->peers.count; i++)
         if (!planner_has(p, unit->ties->peers.items[i], machine))
             return FIT_MACHINE_OF;

@@ -326,6 +326,12 @@ static char *unmet_option(const struct cluster *c, const struct requirements *r)
         if (fit_machine(c, r, m, false, NULL) == FIT_CREDENTIAL)
             return xasprintf("both access to credential %s and what the unit requires",
                              fit_denied_credential(c->machines[m], r, false).credential);
+    for (uint32_t m = 0; m < c->machine_count; m++)
+        if (fit_machine(c, r, m, false, NULL) == FIT_DEVICE)
+            return xasprintf("%sthe device %s",
+                             r->has_machine_id || r->metadata_count > 1 ? "both what the unit requires and "
+                                                                        : "",
+                             fit_missing_device(c->machines[m], r));
     any_podman.quadlet = &(struct quadlet){.podman.version = ""};
     if (r->quadlet != NULL && any_fits(c, &any_podman))
         return xasprintf("Podman %s or newer, which %s needs", r->quadlet->podman.version,

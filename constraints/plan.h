@@ -45,6 +45,7 @@ struct plan_machine {
     bool cordoned;           /* It is not available only because it is cordoned or drained. */
     bool lost;               /* Its units must be placed elsewhere. */
     bool awaits_reboot;      /* It is queued for a reboot. */
+    bool reports_devices;    /* Its labels name its devices (units/quadlet/devices.h). Otherwise all fit. */
     const char *drain_cause; /* Why 'lost' is set for a machine that is not lost, as in "is being drained";
                                 begins with "is". */
     struct plan_capacity capacity;

@@ -369,6 +369,12 @@ static char *count_reasons(struct planner *p, uint32_t id)
         add_port(p, id, &b);
     if (counts[FIT_CREDENTIAL] > 0)
         add_lapsed_credential(p, id, &b);
+    if (counts[FIT_DEVICE] > 0) {
+        const struct strlist *devices = &p->cluster.units[id].facts->requirements->quadlet->devices;
+        _cleanup_(freep) char *names = strlist_join(devices, ", ");
+
+        strbuf_addf(&b, "; it needs the device%s %s", devices->count == 1 ? "" : "s", names);
+    }
     if (counts[FIT_PODMAN_VERSION] > 0) {
         const struct podman_need *need = &p->cluster.units[id].facts->requirements->quadlet->podman;
 

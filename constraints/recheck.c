@@ -16,7 +16,10 @@ static bool reserves_more(const struct reservation *before, const struct reserva
 
 struct plan_recheck plan_recheck_for(const struct requirements *before, const struct requirements *after)
 {
-    struct plan_recheck recheck = {.room = reserves_more(&before->reservation, &after->reservation)};
+    struct plan_recheck recheck = {
+        .room = reserves_more(&before->reservation, &after->reservation),
+        .devices = !strlist_has_all(quadlet_devices(before->quadlet), quadlet_devices(after->quadlet)),
+    };
 
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT && !recheck.rules; i++) {
         const struct xfleet_row *row = xfleet_row((enum xfleet_option)i);

@@ -318,7 +318,8 @@ static void recheck(struct planner *p, uint32_t id)
     const struct cluster_unit *unit = &p->cluster.units[id];
     const struct plan_recheck wanted = unit->facts->recheck;
     const uint32_t machine = p->places[id].machine;
-
+    const char *device =
+        wanted.devices ? fit_missing_device(p->cluster.machines[machine], unit->facts->requirements) : NULL;
     _cleanup_(strbuf_done) struct strbuf why = {0};
     struct rival rival;
     enum fit fit;
@@ -326,7 +327,9 @@ static void recheck(struct planner *p, uint32_t id)
     apply_globals(p, machine);
     planner_mark(p, id);
     rival = planner_rival(p, id, machine);
-    if (wanted.rules && rival.fit == FIT_CONFLICTS)
+    if (device != NULL)
+        strbuf_addf(&why, "it needs the device %s", device);
+    else if (wanted.rules && rival.fit == FIT_CONFLICTS)
         strbuf_addf(&why, "it conflicts with %s", unit_name(p, rival.unit));
     else if (wanted.rules && unit->weighs && (fit = spread_fit(p, machine)) != FIT_YES)
         spread_explain(p, machine, fit, &why);

@@ -62,6 +62,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/final_check.c fleetctl/convert/final_check.h \
 	fleetctl/convert/fleet_keys.c fleetctl/convert/fleet_keys.h \
 	fleetctl/convert/image.c fleetctl/convert/image.h \
+	fleetctl/convert/gpus.c fleetctl/convert/gpus.h \
 	fleetctl/convert/implied.c fleetctl/convert/implied.h \
 	fleetctl/convert/keys.c fleetctl/convert/keys.h \
 	fleetctl/convert/links.c fleetctl/convert/links.h \

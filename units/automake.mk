@@ -51,6 +51,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/compose_lines.h \
 	units/quadlet/data_change.c units/quadlet/data_change.h \
 	units/quadlet/databases.c units/quadlet/databases.h \
+	units/quadlet/devices.c units/quadlet/devices.h \
 	units/quadlet/flags.c units/quadlet/flags.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \

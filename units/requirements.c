@@ -16,6 +16,7 @@
 #include "units/name.h"
 #include "units/notation.h"
 #include "units/options.h"
+#include "units/quadlet/devices.h"
 #include "units/quadlet/rules.h"
 #include "units/quadlet/start_limit.h"
 #include "units/text.h"
@@ -369,6 +370,12 @@ static char *text_for_systemd(const struct unit_file *file)
         if (!streq(file->options[i].section, XFLEET_SECTION))
             unit_file_add(rest, file->options[i].section, file->options[i].name, file->options[i].value);
     return unit_file_serialize(rest, NULL);
+}
+
+bool requirements_allow_second_copy(const struct requirements *r, const char *name)
+{
+    return !placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, name) &&
+           !devices_have_path(quadlet_devices(r->quadlet));
 }
 
 bool requirements_only_differ(const struct unit_file *a, const struct unit_file *b)

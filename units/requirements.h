@@ -143,6 +143,9 @@ int requirements_check(const struct requirements *r, struct err *err);
  * other units, too, or could not have it: -EINVAL. */
 int requirements_check_leased_name(const char *name, struct err *err);
 
+/* Whether two copies of the unit 'name' may run on one machine for a moment. */
+bool requirements_allow_second_copy(const struct requirements *r, const char *name);
+
 /* Whether a machine with this value of the key fits. 'value' is NULL if the machine has no such key. */
 bool requirements_metadata_allows(const struct requirements_metadata *wanted, const char *value);
 

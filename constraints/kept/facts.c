@@ -92,7 +92,7 @@ bool facts_units_equal(const struct plan_unit *a, const struct plan_unit *b)
            a->avoids_reboots == b->avoids_reboots && a->launch == b->launch && a->has_ended == b->has_ended &&
            a->outdated == b->outdated && a->shares_ports == b->shares_ports &&
            a->recheck.room == b->recheck.room && a->recheck.rules == b->recheck.rules &&
-           a->recheck.ports_before == b->recheck.ports_before;
+           a->recheck.devices == b->recheck.devices && a->recheck.ports_before == b->recheck.ports_before;
 }
 
 /* ---- machines ---- */

@@ -11,6 +11,7 @@
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/defaults.h"
 #include "fleetctl/convert/docker.h"
+#include "fleetctl/convert/gpus.h"
 #include "fleetctl/convert/image.h"
 #include "fleetctl/convert/implied.h"
 #include "fleetctl/convert/links.h"
@@ -136,8 +137,8 @@ static void add_runtime(struct draft *d, struct node *item)
 {
     if (!matches_any(node_text(d->project, item), "runc crun io.containerd.runc.v2"))
         draft_note(d, NOTE_BLOCKER, item->at,
-                   "runtime has no equivalent: use AddDevice= or `GlobalArgs=--runtime=`, and choose the "
-                   "machines with `MachineMetadata=`");
+                   "runtime has no equivalent: for a GPU, replace it with \"gpus: all\"; otherwise use "
+                   "`GlobalArgs=--runtime=`, and choose the machines with `MachineMetadata=`");
 }
 
 static void add_namespace(struct draft *d, struct node *item)
@@ -354,8 +355,9 @@ static const struct {
     {"deploy.restart_policy.*", NOTE_OMISSION, "use StartLimitBurst= and `StartLimitIntervalSec=`"},
     {"label_file", NOTE_BLOCKER, "move its labels, which may have routes, into labels" AND_CONVERT_AGAIN},
     {"*.labels", NOTE_COMMENT, "use Label="},
-    {"gpus deploy.resources.reservations.*", NOTE_BLOCKER,
-     "use `AddDevice=`, and choose the machines with `MachineMetadata=`"},
+    {"gpus.options deploy.resources.reservations.devices.options", NOTE_OMISSION,
+     "the device's CDI file has its settings"},
+    {"deploy.resources.reservations.*", NOTE_BLOCKER, "choose the machines with `MachineMetadata=`"},
     {"volumes_from", NOTE_BLOCKER, "name the volumes in both services" AND_CONVERT_AGAIN},
     {"volumes.volume.subpath driver_opts.*", NOTE_BLOCKER, "use Mount= or `PodmanArgs=`"},
     {"configs.uid configs.gid configs.mode", NOTE_OMISSION,
@@ -431,6 +433,7 @@ void keys_convert_service(struct draft *d)
     process_add_environment(d);
     note_logging(d);
     convert_keys(d, service_keys, ARRAY_SIZE(service_keys));
+    gpus_add(d);
     has_check = process_add_health_command(d);
     convert_keys(d, health_keys, ARRAY_SIZE(health_keys));
     add_supervision(d, has_check && !d->is_job);

@@ -50,6 +50,8 @@ struct agent_callbacks {
      * called. */
     void (*on_tag)(uint64_t id, const char *digest, const struct strlist *volumes, const char *error,
                    void *data);
+    /* The result of agent_device_labels() may have changed. Called from the loop. May be NULL. */
+    void (*on_devices)(void *data);
 };
 
 struct agent_config {
@@ -67,6 +69,7 @@ struct agent_config {
     const char *podman_version;
     const char *podman_directory;       /* "/run/fleet/podman" */
     const char *podman_owned_directory; /* "/var/lib/fleet/podman" */
+    const char *data_directory;         /* "/var/lib/fleet"; NULL: the devices are not saved. */
     /* Those of protocol/private_ports.h. Borrowed. NULL: this host cannot close ports. */
     const char *ports_directory, *ports_status_directory;
     /* Returns the address that clients get for this host's units. 'data' is that of the callbacks. NULL: this
@@ -102,6 +105,11 @@ void agent_cancel_preparation(struct agent *agent, const char *name);
 
 /* Requests the unit's published URLs from its copy once more. The unit's report has the responses. */
 void agent_ask_urls(struct agent *agent, const Fleet__UrlOrder *order);
+
+/* Replaces the devices that this host looks for. */
+void agent_watch_devices(struct agent *agent, const Fleet__DeviceNames *message);
+/* Appends the machine's metadata about devices: key, value, key, value... */
+void agent_device_labels(const struct agent *agent, struct strlist *ret);
 
 /* Pulls the image of a request HOST_QUESTION_PULL. on_tag() is called once, perhaps inside this call. */
 void agent_resolve_tag(struct agent *agent, const Fleet__HostRequest *request);

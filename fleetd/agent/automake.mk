@@ -11,6 +11,8 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/checks.c fleetd/agent/containers/checks.h \
 	fleetd/agent/containers/cleanup.c fleetd/agent/containers/cleanup.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
+	fleetd/agent/containers/device_check.c fleetd/agent/containers/device_check.h \
+	fleetd/agent/containers/device_watch.c fleetd/agent/containers/device_watch.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
 	fleetd/agent/containers/host.h \

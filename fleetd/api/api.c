@@ -353,6 +353,7 @@ void api_free(struct api *api)
     api_backup_end_all(api);
     api_cluster_forget(api);
     api_overview_forget(api);
+    name_map_done(&api->asked_devices, NULL);
     api_pull_forget(api);
     api_releases_forget(api);
     api_certificates_forget(api);

@@ -120,6 +120,10 @@ enum access_certificate api_certificate_here(const struct registry *registry, ui
 enum pki_role api_host_role(const struct registry *registry, const struct store_server *servers, size_t count,
                             const char *machine_id);
 
+/* Adds the devices that the machines are to look for, sorted: those of stored units and of recent requests.
+ */
+void api_device_names(struct api *api, struct strlist *ret);
+
 /* Whether a request that changes the credential is under way. */
 bool api_changes_credential(const struct api *api, const char *name);
 

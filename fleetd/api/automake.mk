@@ -113,6 +113,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_dependents.c \
 	fleetd/api/units/batch_directories.c \
 	fleetd/api/units/batch_load.c \
+	fleetd/api/units/devices.c fleetd/api/units/devices.h \
 	fleetd/api/units/batch_preview.c \
 	fleetd/api/units/batch_replicas.c \
 	fleetd/api/units/batch_retry.c \

@@ -104,11 +104,12 @@ struct api_request {
     uint64_t handle;
     const struct api_method *method;
     enum api_grant grant;
-    uint64_t work_ms;     /* See api_route_work_ms(). */
-    char *name;           /* The last element of an item's path, or NULL. */
-    struct strlist query; /* Key, value, key, value... */
-    bool stale;           /* Answer from this host's registry, without a barrier. */
-    uint64_t waited_ms;   /* The time that the request has spent with other leaders, or without one. */
+    uint64_t work_ms;          /* See api_route_work_ms(). */
+    char *name;                /* The last element of an item's path, or NULL. */
+    struct strlist query;      /* Key, value, key, value... */
+    bool stale;                /* Answer from this host's registry, without a barrier. */
+    uint64_t waited_ms;        /* The time that the request has spent with other leaders, or without one. */
+    uint64_t devices_until_ms; /* The end of its wait in units/devices.h; 0: it has not waited. */
     struct access_caller caller;
     struct quota_client client;
     struct quota_claim claim; /* One of QUOTA_REQUESTS. */
@@ -176,6 +177,8 @@ struct api {
     uint64_t certificates_version; /* Of the registry that they were read from. */
     struct budget certificates_time;
     struct name_map unit_changes;  /* The budgets of units: for credentials, and for notices. */
+    struct name_map asked_devices; /* Of recent requests: name -> until when (units/devices.h). */
+    uint64_t devices_patience_ms;  /* Until then, requests wait for the newest of those. */
     struct api_backup *backups;    /* API_BACKUPS_MAX of them, or NULL. */
     struct api_pull *pulls;        /* Those whose clients are to ask again. */
     struct api_releases *releases; /* releases/memory.h; NULL: this leader has seen none. */

@@ -22,6 +22,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/joining/join_requests.c fleetd/leader/joining/join_requests.h \
 	fleetd/leader/joining/join_server.c fleetd/leader/joining/join_server.h \
 	fleetd/leader/joining/registrations.c fleetd/leader/joining/registrations.h \
+	fleetd/leader/sessions/device_names.c fleetd/leader/sessions/device_names.h \
 	fleetd/leader/sessions/downlink.c fleetd/leader/sessions/downlink.h \
 	fleetd/leader/sessions/host_clocks.c fleetd/leader/sessions/host_clocks.h \
 	fleetd/leader/sessions/host_queries.c fleetd/leader/sessions/host_queries.h \

@@ -21,6 +21,7 @@
 #include "fleetd/leader/joining/admission.h"
 #include "fleetd/leader/joining/join_requests.h"
 #include "fleetd/leader/members.h"
+#include "fleetd/leader/sessions/device_names.h"
 #include "fleetd/leader/sessions/port_checks.h"
 #include "fleetd/leader/sessions/sessions.h"
 #include "fleetd/leader/sessions/succession.h"
@@ -209,6 +210,7 @@ static void do_chores(struct leader *leader)
     removals_tick(leader->removals);
     report_cluster_health(leader);
     leader_check_ports(leader);
+    leader_send_device_names(leader);
     host_clocks_report(&leader->host_clocks, leader->scheduler);
     leader_drive_reboots(leader);
 }

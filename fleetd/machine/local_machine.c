@@ -46,6 +46,7 @@ void local_machine_free(struct local_machine *machine)
     identity_done(&machine->identity);
     free(machine->address);
     free(machine->superseded);
+    strlist_done(&machine->device_labels);
     free(machine);
 }
 

@@ -51,6 +51,9 @@ void local_machine_describe(struct local_machine *machine);
 bool local_machine_refresh(struct local_machine *machine, struct identity *fresh);
 /* Looks for Podman's Quadlet generator. Returns whether the registration has changed. */
 bool local_machine_refresh_podman(struct local_machine *machine);
+
+/* Replaces the metadata about devices: key, value, key, value... Returns whether it has changed. */
+bool local_machine_set_device_labels(struct local_machine *machine, const struct strlist *labels);
 /* On a member: saves the configured addresses that the host has, and finds one that it has lost. */
 void local_machine_refresh_lost_ip(struct local_machine *machine);
 /* "": there is no generator. The pointer stays valid, and shows later changes. */

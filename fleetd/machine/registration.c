@@ -60,12 +60,16 @@ static void add_default_label(Fleet__RegisterMachine *registration, char *key, c
 static void describe_metadata(struct local_machine *machine)
 {
     const struct config *config = machine->config;
+    const struct strlist *devices = &machine->device_labels;
 
-    machine->registration.metadata = xcalloc(config->metadata_count + 2, sizeof(Fleet__Label *));
+    machine->registration.metadata =
+        xcalloc(config->metadata_count + 2 + devices->count / 2, sizeof(Fleet__Label *));
     for (size_t i = 0; i < config->metadata_count; i++)
         add_label(&machine->registration, config->metadata[i].key, config->metadata[i].value);
     add_default_label(&machine->registration, QUADLET_MACHINE_KEY, machine->podman.text);
     add_default_label(&machine->registration, "arch", architecture_of_host());
+    for (size_t i = 0; i + 1 < devices->count; i += 2)
+        add_default_label(&machine->registration, devices->items[i], devices->items[i + 1]);
 }
 
 void local_machine_describe(struct local_machine *machine)
@@ -179,6 +183,18 @@ bool local_machine_refresh_podman(struct local_machine *machine)
 {
     if (machine->config->systemd_user || !podman_version_refresh(&machine->podman))
         return false;
+    local_machine_describe(machine);
+    return true;
+}
+
+bool local_machine_set_device_labels(struct local_machine *machine, const struct strlist *labels)
+{
+    _cleanup_(freep) char *before = strlist_join(&machine->device_labels, " "),
+                          *after = strlist_join(labels, " ");
+
+    if (streq(before, after))
+        return false;
+    strlist_copy(&machine->device_labels, labels);
     local_machine_describe(machine);
     return true;
 }

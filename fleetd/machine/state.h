@@ -10,6 +10,7 @@ struct local_machine {
     const struct config *config;
     struct identity identity;
     struct podman_version podman;
+    struct strlist device_labels; /* Key, value, key, value... */
     char *address;
     struct lost_ip lost_ip;
     struct member member;

@@ -113,6 +113,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/move/trial.c fleetd/scheduler/move/trial.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
 	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
+	fleetd/scheduler/placement/devices.c fleetd/scheduler/placement/devices.h \
 	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \
 	fleetd/scheduler/placement/facts.c fleetd/scheduler/placement/facts.h \
 	fleetd/scheduler/placement/machine_facts.c fleetd/scheduler/placement/machine_facts.h \

@@ -184,6 +184,21 @@ static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
     return 0;
 }
 
+/* Returns whether the registration has changed. */
+static bool describe_devices(struct worker *worker)
+{
+    _cleanup_(strlist_done) struct strlist labels = {0};
+
+    agent_device_labels(worker->agent, &labels);
+    return local_machine_set_device_labels(worker->machine, &labels);
+}
+
+static void on_devices(void *worker)
+{
+    if (describe_devices(worker))
+        worker_announce(worker);
+}
+
 static int on_share(const Fleet__Share *share, void *data)
 {
     return share_add(data, share);
@@ -383,6 +398,9 @@ static void on_message(const Fleet__SessionDown *message, void *data)
         stream_requests_end(&worker->stream_requests, message->stream_end);
         break;
     case FLEET__SESSION_DOWN__MESSAGE_URL_ORDER: agent_ask_urls(worker->agent, message->url_order); break;
+    case FLEET__SESSION_DOWN__MESSAGE_DEVICE_NAMES:
+        agent_watch_devices(worker->agent, message->device_names);
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
     case FLEET__SESSION_DOWN__MESSAGE_LEASE_STOPS_NOTED:
         lease_stops_noted(worker, message->lease_stops_noted);
@@ -490,8 +508,11 @@ static const char *own_address(void *worker)
 
 int worker_start(struct worker *worker, struct err *err)
 {
-    static const struct agent_callbacks callbacks = {
-        .on_report = on_report, .on_bus = on_bus, .on_preparation = on_preparation, .on_tag = on_tag};
+    static const struct agent_callbacks callbacks = {.on_report = on_report,
+                                                     .on_bus = on_bus,
+                                                     .on_preparation = on_preparation,
+                                                     .on_tag = on_tag,
+                                                     .on_devices = on_devices};
     const struct config *config = worker->config;
     _cleanup_(freep) char *state_file = xasprintf("%s/" AGENT_STATE_NAME, worker->directory),
                           *credentials = private_directory(worker, "credentials"),
@@ -509,6 +530,7 @@ int worker_start(struct worker *worker, struct err *err)
         .podman_version = local_machine_podman_version(worker->machine),
         .podman_directory = podman,
         .podman_owned_directory = owned,
+        .data_directory = config->data_dir,
         .ports_directory = config->systemd_user ? NULL : PORTS_DIRECTORY,
         .ports_status_directory = PORTS_STATUS_DIRECTORY,
         .own_address = own_address,
@@ -518,6 +540,7 @@ int worker_start(struct worker *worker, struct err *err)
 
     if (r < 0)
         return r;
+    describe_devices(worker);
     worker->trees = trees_new(worker->loop, config->files_directory, &trees_source, worker);
     agent_set_trees(worker->agent, worker->trees);
     agent_set_ports(worker->agent, config->first_dynamic_port, config->last_dynamic_port);

@@ -51,7 +51,8 @@ static const struct feature_level levels[] = {
     [15] = {"3.3.0",
             "rollouts that judge published URLs, the record of releases, the rollback of an application; "
             "Compose services that get a schedule or replicas; the next machine after a failed move; "
-            "AllPorts= and WaitsFor=; Publish=tcp://"},
+            "AllPorts= and WaitsFor=; Publish=tcp://; "
+            "placement by devices"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -174,6 +174,8 @@
 #define FEATURE_LEVEL_HOST_FILES 15u
 /* A unit that does not become healthy after a move tries the next machine. */
 #define FEATURE_LEVEL_ARRIVALS 15u
+/* Machines report the devices that units name, and a unit is placed where its devices are. */
+#define FEATURE_LEVEL_DEVICES 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

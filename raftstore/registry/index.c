@@ -140,6 +140,23 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
                (service_is_offered(service) || unit->requirements->job.run_once));
 }
 
+static void add_devices_of(struct indexing *to, const struct registry_content *content)
+{
+    if (content != NULL && content != to->unit->content)
+        add_keys(to, INDEX_DEVICES, quadlet_devices(registry_requirements(to->unit, content)->quadlet));
+}
+
+static void find_devices(struct indexing *to, const struct registry_unit *unit)
+{
+    if (unit->requirements->quadlet == NULL)
+        return;
+    add_keys(to, INDEX_DEVICES, &unit->requirements->quadlet->devices);
+    add_devices_of(to, registry_wanted_content(unit));
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        add_devices_of(to, copy->content);
+}
+
 static void find_shared_names(struct indexing *to, const struct registry_unit *unit)
 {
     const struct requirements *r = unit->requirements;
@@ -214,6 +231,7 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
     }
     add_keys(to, INDEX_DATA, &r->state.used);
     find_shared_names(to, unit);
+    find_devices(to, unit);
     add_if(to, INDEX_EXPIRING, r->job.expire_ms > 0 || r->job.is_removed);
     add_if(to, INDEX_GROWING, registry_replicas_missing(unit) > 0);
     add_if(to, INDEX_WITH_FILES, has_files(unit));

@@ -43,6 +43,7 @@ enum registry_index {
     INDEX_DATA_OPENED,    /* Key: data that it opens by a path, or a parent of that. */
     INDEX_ACTIVATING,     /* Key: the unit that it starts as a socket or path unit. */
     INDEX_CLIENTS,        /* Key: a service in its Needs=. */
+    INDEX_DEVICES,        /* Key: a device of its unit file, of its rollout, or of one of its copies. */
     INDEX_COUNT,
 };
 

@@ -843,3 +843,21 @@ def test_convert_reads_the_settings_that_a_build_copies(b: Bench) -> None:
     text = WEB + "    build: a\n    networks: [back]\nnetworks: {back: {external: true}}\n"
     files, _ = convert(b, text, others, verifies=False)
     assert re.findall("^Needs=.*", files["shop-web.container"], re.M) == ["Needs=-back-store:store"], files
+
+
+def test_a_request_for_gpus_becomes_cdi_names(b: Bench) -> None:
+    def reserved(request: str) -> str:
+        return f"deploy: {{resources: {{reservations: {{devices: [{{{request}}}]}}}}}}"
+
+    for line, devices, warns in (
+            ("gpus: all", ["nvidia.com/gpu=all"], False),
+            ("gpus: [{driver: nvidia, count: 2}]", ["nvidia.com/gpu=all"], True),
+            (reserved("capabilities: [gpu]"), ["nvidia.com/gpu=all"], False),
+            (reserved("driver: nvidia, count: all, capabilities: [gpu, video]"), ["nvidia.com/gpu=all"], False),
+            (reserved("driver: nvidia, count: 0, capabilities: [gpu]"), [], False),
+            (reserved("driver: nvidia, device_ids: ['0', 3], capabilities: [gpu]"), ["nvidia.com/gpu=0", "nvidia.com/gpu=3"], False),
+            (reserved("driver: cdi, device_ids: [amd.com/gpu=all], capabilities: [gpu]"), ["amd.com/gpu=all"], False)):
+        files, output = convert(b, f"{WEB}    {line}\n")
+        assert re.findall("^AddDevice=(.*)", "".join(files.values()), re.MULTILINE) == devices, (line, files)
+        assert ("gets all GPUs" in output) == warns and ("access to its machine" in output) == bool(devices), (line, output)
+    assert "CDI names in device_ids" in convert(b, f"{WEB}    {reserved('driver: tpu')}\n", code=1)[1]

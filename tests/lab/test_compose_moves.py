@@ -131,7 +131,7 @@ def refuse_obstacles(cluster: Cluster, registry: Registry, old: Host) -> None:
         assert page(new, f"{old.ip}:81") == "rows", reason
         assert "site-web" not in shell(new, "fleetctl list-unit-files; fleetctl list-data"), reason
         shell(new, remove)
-    for line, reason in (("Secret=absent", "unknown credential"), ("AddDevice=/dev/absent:/dev/a", "/dev/absent, which node1"),
+    for line, reason in (("Secret=absent", "unknown credential"), ("AddDevice=/dev/absent:/dev/a", "the device /dev/absent"),
                          ("Volume=/etc/absent:/a:ro", "/etc/absent, which node1")):
         commands = convert(old, "site")[1]
         old.write("/root/units/site/site-web.container.d/more.conf", f"[Container]\n{line}\n")

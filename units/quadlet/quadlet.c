@@ -8,7 +8,9 @@
 #include "base/alloc.h"
 #include "units/files/manifest.h"
 #include "units/name.h"
+#include "units/quadlet/devices.h"
 #include "units/quadlet/flags.h"
+#include "units/text.h"
 
 struct reader {
     struct quadlet *quadlet;
@@ -230,6 +232,21 @@ static void read_ports(const struct reader *rd)
     }
 }
 
+static void read_devices(const struct reader *rd)
+{
+    _cleanup_(strlist_done) struct strlist lines = {0}, values = {0}, gpus = {0};
+
+    read_list(rd, "AddDevice", &lines);
+    for (size_t i = 0; i < lines.count; i++)
+        text_split_words(lines.items[i], false, &values);
+    read_flag(rd, "device", &values);
+    read_flag(rd, "gpus", &gpus);
+    for (size_t i = 0; i < values.count; i++)
+        devices_add_value(&rd->quadlet->devices, values.items[i]);
+    for (size_t i = 0; i < gpus.count; i++)
+        devices_add_gpus(&rd->quadlet->devices, gpus.items[i]);
+}
+
 static void read_members(struct reader *rd, const char *instance)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -264,6 +281,7 @@ struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
     read_volume_files(&rd);
     read_ports(&rd);
     read_networks(&rd);
+    read_devices(&rd);
     rd.quadlet->podman = quadlet_podman_need(rd.quadlet, file);
     return rd.quadlet;
 }
@@ -288,6 +306,7 @@ void quadlet_free(struct quadlet *quadlet)
     strlist_done(&quadlet->members);
     strlist_done(&quadlet->secrets);
     strlist_done(&quadlet->networks);
+    strlist_done(&quadlet->devices);
     free(quadlet);
 }
 
@@ -314,6 +333,13 @@ void quadlet_set_digest(struct unit_file *file, const char *digest)
         return;
     unit_file_add(file, QUADLET_SECTION, QUADLET_TAG_OPTION, image);
     unit_file_add(file, QUADLET_SECTION, QUADLET_DIGEST_OPTION, digest);
+}
+
+const struct strlist *quadlet_devices(const struct quadlet *quadlet)
+{
+    static const struct strlist none;
+
+    return quadlet != NULL ? &quadlet->devices : &none;
 }
 
 const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet)

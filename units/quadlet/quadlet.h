@@ -66,6 +66,7 @@ struct quadlet {
     struct strlist members;  /* Of a pod: the units of its containers. */
     struct strlist secrets;  /* The names in Secret=. */
     struct strlist networks; /* Network=, without the options behind a colon. */
+    struct strlist devices;  /* The names of those that it cannot start without (devices.h). */
     struct podman_need podman;
     bool too_large; /* Values beyond the limits were left out. */
 };
@@ -84,6 +85,9 @@ void quadlet_set_digest(struct unit_file *file, const char *digest);
 
 /* The pod of a container; NULL: it has none. */
 const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet);
+
+/* The devices; none if 'quadlet' is NULL. */
+const struct strlist *quadlet_devices(const struct quadlet *quadlet);
 
 /* Whether the cluster keeps a digest for the unit, and whether a machine may have to pull its image.
  * 'quadlet' may be NULL. */

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #include "base/name_map.h"
+#include "fleetd/agent/containers/device_watch.h"
 
 struct podman_task;
 struct image_pull;
@@ -21,6 +22,7 @@ struct agent_podman {
     struct name_map starts; /* The containers that wait for their first check, by unit (late_start.c). */
     struct owned_thing *owned;
     struct tag_query *queries;
+    struct device_watch devices;
     struct podman_task *sweep; /* The present task of sweep.c; NULL: none. */
     bool sweep_removes;        /* Otherwise it lists the images. */
 };

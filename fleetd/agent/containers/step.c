@@ -114,14 +114,15 @@ void containers_start(struct agent *agent, const struct agent_config *config)
     agent->podman.directory = xstrdup(config->podman_directory);
     agent->podman.owned_directory = xstrdup(config->podman_owned_directory);
     owned_load(agent);
+    device_watch_load(agent, config->data_directory);
 }
 
 uint64_t containers_advance(struct agent *agent)
 {
     const uint64_t queries_ms = tag_queries_advance(agent), sweep_ms = sweep_advance(agent),
-                   starts_ms = late_starts_advance(agent);
+                   starts_ms = late_starts_advance(agent), devices_ms = device_watch_advance(agent);
 
-    return MIN(MIN(queries_ms, sweep_ms), starts_ms);
+    return MIN(MIN(queries_ms, sweep_ms), MIN(starts_ms, devices_ms));
 }
 
 void containers_close(struct agent *agent)
@@ -129,6 +130,7 @@ void containers_close(struct agent *agent)
     for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         container_cleanup_free(TAKE_PTR(unit->cleanup));
     tag_queries_close(agent);
+    device_watch_close(agent);
     podman_task_free(agent->podman.sweep);
     image_forget_seen(agent, NULL);
     owned_done(agent);

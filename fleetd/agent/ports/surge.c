@@ -285,7 +285,7 @@ static bool applies(const struct preparation *p)
     if (r->quadlet != NULL && r->quadlet->kind == QUADLET_POD)
         return false;
     return prepare_ports_step.applies(p) && r->update.start_first && !r->job.ends &&
-           !placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, p->name);
+           requirements_allow_second_copy(r, p->name);
 }
 
 /* Whether the assignment will restart a unit that serves clients now, and that may run twice. Under a lease,

@@ -11,7 +11,7 @@
 #include "units/quadlet/values.h"
 #include "units/requirements.h"
 
-#define PREPARE_STEPS_MAX 10
+#define PREPARE_STEPS_MAX 12
 
 enum prepare_result {
     PREPARE_WAITING,

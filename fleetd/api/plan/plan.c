@@ -9,6 +9,7 @@
 #include "fleetd/api/plan/question.h"
 #include "fleetd/api/plan/report.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/devices.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
@@ -159,11 +160,22 @@ static bool names_machines(const struct plan_question *question)
            0;
 }
 
+static void on_devices_reported(struct api_request *request)
+{
+    api_request_delist(request);
+    api_request_queue(request, api_plan_start);
+}
+
 int api_plan_start(struct api_request *request, struct err *err)
 {
     struct api_plan *plan = request->work;
-    const int r = plan_question_resolve(&plan->question, request, err);
+    int r = plan->question.batch != NULL
+                ? api_devices_await(request, plan->question.batch, on_devices_reported, err)
+                : 0;
 
+    if (r != 0)
+        return r < 0 ? r : 0;
+    r = plan_question_resolve(&plan->question, request, err);
     if (r < 0)
         return r;
     plan->units = plan->question.batch != NULL ? batch_describe_dry_run(plan->question.batch) : json_array();

@@ -10,8 +10,10 @@
 #include "fleetd/api/releases/source.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
+#include "fleetd/api/units/devices.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
+#include "protocol/decode.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/releases/releases.h"
@@ -446,6 +448,7 @@ static bool take_turn(const struct batch *batch, struct api_request *request,
 }
 
 static void on_surveyed(struct api_request *request);
+static void on_devices_reported(struct api_request *request);
 
 static bool supplies_credentials(const struct api_request *request)
 {
@@ -485,6 +488,12 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
         return 0;
     if (r >= 0 && api_earlier(request) != NULL)
         return api_answer_earlier(request, answer_repeated);
+    if (r >= 0 && survey == NULL && request->turn == NULL)
+        r = api_devices_await(request, batch, on_devices_reported, err);
+    if (r > 0) {
+        batch->awaiting = decode_copy(message);
+        return 0;
+    }
     if (r >= 0 && !batch->dry_run && !take_turn(batch, request, message))
         return 0;
     if (r >= 0)
@@ -505,22 +514,38 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
 }
 
 /* The registry may have changed meanwhile, so the request is decided again, in a new turn. */
-static void on_surveyed(struct api_request *request)
+static void decide_again(struct api_request *request, const Fleet__ApiRequest *message, struct survey *survey)
 {
-    struct batch *batch = request->work;
-    struct survey *survey = TAKE_PTR(batch->survey);
-    batch_reader *read = batch->read;
+    batch_reader *read = ((const struct batch *)request->work)->read;
     struct err err = {0};
     int r;
 
     api_request_end_work(request);
     api_request_hold(request);
-    r = decide(request, survey->message, read, survey, &err);
+    r = decide(request, message, read, survey, &err);
     if (r < 0)
         api_answer_failure(request, r, &err);
     if (!api_turn_waits(request->turn))
         api_turn_end(TAKE_PTR(request->turn));
     api_request_release(request);
+}
+
+static void on_surveyed(struct api_request *request)
+{
+    struct batch *batch = request->work;
+    struct survey *survey = TAKE_PTR(batch->survey);
+
+    decide_again(request, survey->message, survey);
+}
+
+static void on_devices_reported(struct api_request *request)
+{
+    struct batch *batch = request->work;
+    Fleet__ApiRequest *message = TAKE_PTR(batch->awaiting);
+
+    api_request_delist(request);
+    decide_again(request, message, NULL);
+    decode_free(message);
 }
 
 int batch_decide(struct api_request *request, const Fleet__ApiRequest *message, batch_reader *read,

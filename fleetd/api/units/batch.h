@@ -86,6 +86,7 @@ struct batch {
     const char *message;         /* For the history. Borrowed from the body. */
     Fleet__ReleaseNote note;     /* For the record of releases. It borrows from the body. */
     bool has_source;             /* The client has stated its command, so that is a release. */
+    Fleet__ApiRequest *awaiting; /* A copy of the request while it waits for devices; otherwise NULL. */
     struct survey *survey;       /* Of the hosts' credentials; NULL: the machines were not asked. */
     bool may_survey; /* The cluster supplies credentials, so the hosts are asked for unknown ones. */
     struct strlist unsurveyed; /* Without a survey: the credentials that it must ask for. */

@@ -17,6 +17,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/data_query.h"
+#include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
@@ -41,6 +42,7 @@ void batch_free(void *data)
     }
     free(batch->items);
     free(batch->user);
+    decode_free(batch->awaiting);
     strlist_done(&batch->pruned);
     strlist_done(&batch->unsurveyed);
     strlist_done(&batch->down);

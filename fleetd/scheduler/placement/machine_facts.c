@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/feature_level.h"
 
 static struct plan_denial denied_credential(const void *registry, const struct requirements *requirements,
                                             const char *machine, bool stays)
@@ -26,6 +27,7 @@ struct plan_machine machine_facts_of(const struct registry *registry, const stru
                                  .hostname = machine->hostname,
                                  .labels = labels,
                                  .label_count = machine->label_count,
+                                 .reports_devices = registry_level(registry) >= FEATURE_LEVEL_DEVICES,
                                  .denied_credential = denied_credential,
                                  .credential_data = registry};
 }

@@ -124,8 +124,7 @@ char *scheduler_in_place_reason(const struct scheduler *scheduler, const struct 
     struct plan *trial;
     char *why;
 
-    if (after->service.dynamic && !placement_keeps_apart(&after->placement) &&
-        !requirements_glob_any(&after->conflicts, unit->name))
+    if (after->service.dynamic && requirements_allow_second_copy(after, unit->name))
         return NULL; /* Its machine starts a surge copy. */
     follower = plan_follower(scheduler_plan(scheduler), unit->name, 0);
     if (follower != NULL)

@@ -78,6 +78,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                                     "the cluster lacks a credential of %s", "fleetctl list-credentials"},
     [PROBLEM_DISK_LOW] = {"disk-low", SEVERITY_WARNING, "%s is low on disk space", "fleetctl ssh %s df -h",
                           .needs_reports = true},
+    [PROBLEM_DEVICE_GONE] = {"device-gone", SEVERITY_WARNING, "%s has lost a device",
+                             "fleetctl ssh %s journalctl -k -n 20"},
     [PROBLEM_NOTICE_WARNING] = {"notice-warning", SEVERITY_WARNING, "%s has a warning",
                                 "fleetctl list-notices %s"},
     [PROBLEM_NOTICE_OVERDUE] = {"notice-overdue", SEVERITY_WARNING, "a notice of %s is overdue",

@@ -11,6 +11,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
+#include "fleetd/scheduler/placement/devices.h"
 #include "fleetd/scheduler/problems/cluster_ports.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/clients.h"
@@ -19,8 +20,9 @@
 #include "raftstore/registry/reboots/reboots.h"
 #include "units/credentials/missing.h"
 
-#define RENEWAL_MS    60000u /* How long the renewal of a certificate may take. */
-#define PORT_RULES_MS 10000u /* The same for a change of the rules for private ports. */
+#define RENEWAL_MS     60000u /* How long the renewal of a certificate may take. */
+#define PORT_RULES_MS  10000u /* The same for a change of the rules for private ports. */
+#define DEVICE_GONE_MS 15000u /* Longer than a round of checks. */
 
 /* ---- machines ---- */
 
@@ -181,6 +183,15 @@ static void find_lapsed_credential(const struct scheduler *scheduler, const stru
                      credential_lapsed_text(lapsed->name, scheduler_hostname(scheduler, machine->id)));
 }
 
+static void find_gone_devices(const struct scheduler *scheduler, const struct registry_machine *machine,
+                              struct findings *out)
+{
+    char *reason = devices_describe_gone(scheduler->registry, machine);
+
+    if (reason != NULL)
+        findings_add(out, PROBLEM_DEVICE_GONE, machine->id, reason)->grace_ms = DEVICE_GONE_MS;
+}
+
 void problems_find_in_machine(const struct scheduler *scheduler, const char *machine_id, struct findings *out)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
@@ -195,6 +206,7 @@ void problems_find_in_machine(const struct scheduler *scheduler, const char *mac
         problems_find_in_cluster_port(host, out);
         find_in_health(machine, host, out);
         find_in_clock(scheduler, host, out);
+        find_gone_devices(scheduler, machine, out);
     }
     find_lapsed_credential(scheduler, machine, out);
 }

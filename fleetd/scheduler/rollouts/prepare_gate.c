@@ -41,7 +41,8 @@ static bool selects_same_machines(const struct requirements *a, const struct req
             !lists_equal(&x->patterns, &y->patterns) || !lists_equal(&x->excluded, &y->excluded))
             return false;
     }
-    return lists_equal(&a->machine_of, &b->machine_of);
+    return lists_equal(&a->machine_of, &b->machine_of) &&
+           strlist_has_all(quadlet_devices(a->quadlet), quadlet_devices(b->quadlet));
 }
 
 static bool has_older_podman(const struct registry_machine *machine, const struct quadlet *quadlet)

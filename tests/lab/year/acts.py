@@ -958,3 +958,19 @@ def replace_dead_host(judge: Judge) -> None:
         if not judge.type_remedies("blog"):
             judge.restore("--lost --replace blog/", ["posts"])
             judge.require_serving(2, "the restore")
+
+
+@act(SITES, seeds="2")
+def use_device(judge: Judge, role: str) -> None:
+    """A container finds the only host with its device, and keeps running when the device is pulled out."""
+    host, device = judge.site.host(role), "/dev/ttyYEAR0"
+    host.run(["cp", "-a", "/dev/zero", device])
+    judge.site.write("radio.container", f"[Container]\nImage={judge.site.registry.address}/shop:1\nExec=sleep 9999\n"
+                                        f"StopSignal=KILL\nAddDevice={device}\n[X-Fleet]\nUpdateWatchSec=1s\n")
+    judge.run("fleetctl apply radio.container")
+    pid = host.main_pid("radio.service")
+    host.run(["rm", device])
+    is_named = holds_within(60, lambda: any(problem["kind"] == "device-gone" for problem in judge.site.problems()))
+    judge.require(3, is_named, f"no problem names the loss of {device}")
+    judge.require(2, bool(pid) and host.main_pid("radio.service") == pid, f"radio.service does not keep running on {host.name}")
+    judge.run("fleetctl destroy radio.service")

@@ -2,6 +2,7 @@ UNIT_TESTS += \
 	tests/unit/constraints/test-golden \
 	tests/unit/constraints/test-kept-plan \
 	tests/unit/constraints/test-plan \
+	tests/unit/constraints/test-plan-devices \
 	tests/unit/constraints/test-plan-jobs \
 	tests/unit/constraints/test-plan-place \
 	tests/unit/constraints/test-plan-rules \
