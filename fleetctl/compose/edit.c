@@ -4,6 +4,7 @@
 #include "fleetctl/compose/edit.h"
 
 #include "fleetctl/convert/project.h"
+#include "fleetctl/convert/schedule.h"
 
 static void unit_done(void *data)
 {
@@ -44,9 +45,16 @@ bool edit_is_timer(const char *unit)
     return str_has_suffix(unit, ".timer");
 }
 
+/* The timer of OnCalendar comes and goes with that key. A converted directory may have other timers. */
+static bool is_schedule(const struct compose_unit *old)
+{
+    return edit_is_timer(old->name) &&
+           str_has_prefix(unit_file_last(old->file, "Unit", "Description"), SCHEDULE_DESCRIPTION);
+}
+
 bool edit_is_orphan(const struct edit *edit, const struct compose_unit *old)
 {
-    return old->is_own && !edit_is_timer(old->name) && name_map_get(&edit->after, old->name) == NULL;
+    return old->is_own && !is_schedule(old) && name_map_get(&edit->after, old->name) == NULL;
 }
 
 /* Without --force, no remedy may destroy the units of what may be another application. */

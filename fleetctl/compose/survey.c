@@ -85,6 +85,16 @@ static enum edit_proxies find_proxies(struct compose *c)
 
 /* ---- all facts ---- */
 
+/* A preview may have one container where its original has replicas. */
+static const struct compose_unit *find_original(struct compose *c, const struct compose_unit *new)
+{
+    struct project *p = &c->project;
+    const char *stem = project_strip(p, project_prefixed(p, ""), new->stem, "");
+
+    return compose_stored(c, project_text(p, "%s.service", stem))
+               ?: compose_stored(c, project_text(p, "%s@.service", stem));
+}
+
 void compose_survey(struct compose *c)
 {
     struct project *p = &c->project;
@@ -99,7 +109,7 @@ void compose_survey(struct compose *c)
         find_left(c, new);
         takes_web_port |= edit_takes_port(new, PORT_HTTP) || edit_takes_port(new, PORT_HTTPS);
         if (p->preview != NULL)
-            new->original = compose_stored(c, project_strip(p, project_prefixed(p, ""), new->name, ""));
+            new->original = find_original(c, new);
         private_values_compare_original(c, new);
     }
     c->edit.needs_proxies = p->needs_proxies;

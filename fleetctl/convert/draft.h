@@ -23,6 +23,7 @@ enum note_kind {
 struct private_variables {
     struct strlist paths;         /* Of the files, in their order. */
     struct name_set absent;       /* Those that neither this computer nor the stored unit has. */
+    const char *empty_file;       /* One that only this computer has, without a variable; or NULL. */
     struct name_set names;        /* Of the variables in the files. */
     struct variables_file own;    /* The values and outlines of the private variables. */
     struct variables_file stored; /* The private file of the stored unit. */

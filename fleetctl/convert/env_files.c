@@ -78,6 +78,28 @@ bool env_files_have_stored(const struct draft *d, const char *name)
     return variables_file_get(&d->private.stored, VARIABLES_VALUE, name) != NULL;
 }
 
+bool env_files_have_moved(const struct draft *d, const char *name)
+{
+    const struct variables_file *stored = &d->private.stored;
+    const struct variable *variable = name_map_get(&d->environment, name);
+    const size_t rank = rank_of(d, variable->at.file);
+    const char *path = "";
+
+    for (const struct variables_entry *entry = stored->entries; entry < stored->entries + stored->count;
+         entry++)
+        if (entry->kind == VARIABLES_FILE)
+            path = entry->text;
+        else if (streq(entry->name, name))
+            return !streq(path, rank > 0 ? d->private.paths.items[rank - 1] : "");
+    return false;
+}
+
+bool env_files_have_restored(const struct draft *d, const struct variable *variable)
+{
+    return variable->value ==
+           variables_file_get(&d->private.stored, VARIABLES_VALUE, name_map_name(variable));
+}
+
 /* The value of a credential that this computer lacks: its outline, with a placeholder for each password. */
 static const char *unset_value(struct project *p, const char *name, const char *outline)
 {
@@ -169,6 +191,8 @@ static void complete_source(struct draft *d, const struct source *source)
         remark(p,
                project_text(p, "Service %s keeps the cluster's values of %s, because that file %s",
                             d->node->key, source->path, source->exists ? "has no variable" : "is missing"));
+    if (restored < 0 && source->exists && !source->has_variables)
+        d->private.empty_file = source->path;
     if (source->is_recorded)
         strlist_add(is_given ? &d->given : &d->lacking, project_strip(p, "./", source->path, ""));
     if (is_given)
@@ -227,15 +251,24 @@ static bool has_credential(struct draft *d, const char *name)
            (password_is_name(name) && d->project->has_credential(d->project, secrets_new_name(d, name)));
 }
 
+/* Whether the value is built from one of the 'kept' variables, and so lacks a part. */
+static bool lacks_part(const struct variable *variable, const struct strlist *kept)
+{
+    for (size_t i = 0; i < kept->count; i++)
+        if (matches_any(kept->items[i], variable->inputs ?: ""))
+            return true;
+    return false;
+}
+
 /* Returns whether the variable has got a value. The guards name the credentials that stay. */
-static bool fill_gap(struct draft *d, struct variable *variable)
+static bool fill_gap(struct draft *d, struct variable *variable, const struct strlist *kept)
 {
     struct project *p = d->project;
     const char *name = name_map_name(variable), *value = placeholders_resolve(p, variable->value).value,
                *stored = variables_file_get(&d->private.stored, VARIABLES_VALUE, name);
     const bool is_from_file = rank_of(d, variable->at.file) > 0;
 
-    if (value != NULL && (value[0] != '\0' || !is_from_file))
+    if (value != NULL && (value[0] != '\0' || !is_from_file) && !lacks_part(variable, kept))
         return false;
     if (stored == NULL && is_from_file)
         stored = find_public(p, d->stored, name);
@@ -255,16 +288,20 @@ void env_files_fill_gaps(struct draft *d)
     _cleanup_(strlist_done) struct strlist kept = {0};
 
     NAME_MAP_FOREACH (struct variable, variable, &d->environment)
-        if (p->is_direct && variable->is_private && fill_gap(d, variable))
+        if (p->is_direct && variable->is_private && fill_gap(d, variable, &kept)) {
             strlist_add(&kept, name_map_name(variable));
+            while (strlist_has(&d->lacking, name_map_name(variable)))
+                strlist_remove(&d->lacking, name_map_name(variable));
+        }
     if (kept.count > 0)
-        remark(p, project_text(p,
-                               "Service %s keeps the cluster's %s, which %s empty here; to unset a variable, "
-                               "remove its line",
-                               d->node->key,
-                               project_text(p, "%s of %s", kept.count == 1 ? "value" : "values",
-                                            project_keep(p, strlist_join(&kept, ", "))),
-                               kept.count == 1 ? "is" : "are"));
+        remark(p, project_text(
+                      p,
+                      "Service %s keeps the cluster's %s, which %s empty or incomplete here; to unset a "
+                      "variable, remove its line",
+                      d->node->key,
+                      project_text(p, "%s of %s", kept.count == 1 ? "value" : "values",
+                                   project_keep(p, strlist_join(&kept, ", "))),
+                      kept.count == 1 ? "is" : "are"));
 }
 
 /* ---- writing ---- */

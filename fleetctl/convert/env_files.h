@@ -12,11 +12,20 @@ void env_files_read(struct draft *d);
 /* Whether an entry of the key "environment" takes its value from a variable of those files. */
 bool env_files_supply(const struct draft *d, const struct node *item, const char *name, const char *text);
 
-/* Gives each private variable that is empty or not set the cluster's value, and says so. */
+/* Gives each private variable that is empty, not set, or built from such a one the cluster's value, and says
+ * so. */
 void env_files_fill_gaps(struct draft *d);
 
 /* Whether the stored unit has a private value for the variable. */
 bool env_files_have_stored(const struct draft *d, const char *name);
+
+/* Whether the stored unit has the service's variable from another file. It must then be renewed: a computer
+ * that lacks the new file would not find its values. */
+bool env_files_have_moved(const struct draft *d, const char *name);
+
+/* Whether the value is the cluster's. No password is searched in it, because the result would show a guess.
+ */
+bool env_files_have_restored(const struct draft *d, const struct variable *variable);
 
 /* Records a variable's value, or the outline of its credential. False: the unit must have the value. */
 bool env_files_add(struct draft *d, const struct variable *variable, enum variables_kind kind,

@@ -3,14 +3,18 @@
 
 #include "fleetctl/convert/gpus.h"
 
+#include "fleetctl/convert/access.h"
 #include "fleetctl/convert/project.h"
 
 #define GPU_CLASS "nvidia.com/gpu="
 
 static void add_device(struct draft *d, const struct node *request, const char *name)
 {
+    const size_t first = name_set_count(&d->lines[IN_OWN]);
+
     draft_note(d, NOTE_WARNING, request->at, "%s " OPENS_MACHINE, request->key);
     draft_add_text(d, request->at, "AddDevice", name);
+    access_mark(d, IN_OWN, first, request->at, request->key);
 }
 
 static void add_request(struct draft *d, struct node *request)

@@ -153,7 +153,10 @@ void process_read_variables(struct draft *d)
             name_map_remove(&d->environment, name_map_get(&d->environment, name));
         else if (project_spend(p, item->at, strlen(value)))
             *NAME_MAP_ENSURE(&d->environment, name, struct variable) =
-                (struct variable){.value = value, .at = item->at, .is_private = is_private};
+                (struct variable){.value = value,
+                                  .at = item->at,
+                                  .inputs = variables_used_by(p, item),
+                                  .is_private = is_private};
     }
     env_files_fill_gaps(d);
 }
@@ -212,8 +215,9 @@ void process_add_environment(struct draft *d)
                        source.unset);
             value = "";
         }
-        if (passwords_learn(p, name, value) || passwords_are_in(p, value, strlen(value)) ||
-            (was_secret && value[0] != '\0')) {
+        if (!env_files_have_restored(d, variable) &&
+            (passwords_learn(p, name, value) || passwords_are_in(p, value, strlen(value)) ||
+             (was_secret && value[0] != '\0'))) {
             draft_add_input(d, project_text(p, "secret/%s", name), secrets_outline(p, value));
             add_secret(d, variable->at,
                        secrets_add(d, variable->at, name, name, (struct project_credential){.value = value}),

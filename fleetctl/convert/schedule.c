@@ -55,7 +55,7 @@ void schedule_write_timer(struct draft *d)
     if (!d->is_scheduled)
         return;
     draft_add(&timer, key->at, IN_UNIT, "Description",
-              project_text(p, "Schedule for %s of %s", d->node->key, p->name));
+              project_text(p, SCHEDULE_DESCRIPTION "%s of %s", d->node->key, p->name));
     NODE_FOREACH (item, key)
         draft_add(&timer, item->at, IN_OWN, SCHEDULE_KEY, node_text(p, item));
     draft_add(&timer, key->at, IN_OWN, "Persistent", "yes");

@@ -4,7 +4,8 @@
 
 #include "fleetctl/convert/draft.h"
 
-#define SCHEDULE_KEY "OnCalendar"
+#define SCHEDULE_KEY         "OnCalendar"
+#define SCHEDULE_DESCRIPTION "Schedule for " /* How the Description= of its timer begins. */
 
 /* Makes the service a job if it has the key. Comes before the dependencies of any service are read. */
 void schedule_read(struct draft *d);

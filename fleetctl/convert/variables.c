@@ -17,7 +17,7 @@ struct expansion {
     const struct name_map *locals; /* The earlier lines of an environment file, or NULL. */
     struct position at;
     const char *next;
-    struct node *node; /* NULL: the text is from an environment file. */
+    struct node *node; /* It learns which variables the text has. */
 };
 
 void variable_set(struct name_map *variables, const char *name, const char *value, struct position at)
@@ -114,7 +114,7 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
     own = value = variable_get(p, name) ?: local != NULL ? local->value : NULL;
     if (counts && own != NULL)
         redact_learn(p, e->at, name, own);
-    if (counts && e->node != NULL && e->node->variable == NULL)
+    if (counts && e->node->variable == NULL)
         e->node->variable = project_text(p, "%s", name);
     e->next = start + strlen(name);
     is_switch = has_braces && e->next[*e->next == ':'] == '+';
@@ -122,8 +122,7 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
         value = modify(e, name, value, depth, counts);
     if (counts && p->is_direct && !is_switch)
         value = variable_hide(p, name, value, value != own);
-    if (counts && p->is_direct && e->node != NULL && !streq(name, "PWD") &&
-        !str_has_prefix(value ?: "", PLACEHOLDER_PREFIX)) {
+    if (counts && p->is_direct && !streq(name, "PWD") && !str_has_prefix(value ?: "", PLACEHOLDER_PREFIX)) {
         const char **names = own != NULL && own[0] != '\0' ? &e->node->given : &e->node->lacking;
 
         if (project_spend(p, e->at, strlen(*names ?: "")))
@@ -175,6 +174,13 @@ void variables_expand(struct project *p, struct node *node)
     }
     for (struct node *child = node->first; child != NULL; child = child->next)
         variables_expand(p, child);
+}
+
+const char *variables_used_by(struct project *p, const struct node *node)
+{
+    if (node->given == NULL || node->lacking == NULL)
+        return node->given ?: node->lacking;
+    return project_text(p, "%s%s", node->given, node->lacking);
 }
 
 /* ---- environment files ---- */
@@ -237,9 +243,11 @@ static void read_line(struct expansion *e, bool is_raw, struct name_map *variabl
         const char *value;
 
         e->next++;
+        *e->node = (struct node){0};
         value = read_value(e, is_raw);
         passwords_learn(e->project, name, value);
-        variable_set(variables, name, value, at);
+        *NAME_MAP_ENSURE(variables, name, struct variable) =
+            (struct variable){.value = value, .at = at, .inputs = variables_used_by(e->project, e->node)};
     } else if (strchr("#\r\n", *e->next) == NULL) {
         project_fail(e->project, at, "expected NAME=VALUE");
     } else if (name[0] != '\0' && variable_get(e->project, name) != NULL) {
@@ -251,7 +259,7 @@ bool variables_read(struct project *p, const char *path, bool is_raw, struct nam
 {
     static const char byte_order_mark[] = "\xef\xbb\xbf";
     _cleanup_(project_file_done) struct project_file file = {0};
-    struct expansion e = {p, variables, {path, 1}, NULL, NULL};
+    struct expansion e = {p, variables, {path, 1}, NULL, &(struct node){0}};
 
     if (!project_read(p, path, false, &file))
         return false;

@@ -7,7 +7,8 @@
 struct variable {
     const char *value;
     struct position at;
-    bool is_private; /* A service has it from an env_file. */
+    const char *inputs; /* The variables in its text, separated by spaces; NULL: there is none. */
+    bool is_private;    /* A service has it from an env_file. */
 };
 
 void variable_set(struct name_map *variables, const char *name, const char *value, struct position at);
@@ -26,3 +27,6 @@ void variables_expand(struct project *p, struct node *node);
 
 /* Adds the variables of an environment file. 'is_raw': quotes and "$" are text. False: it was not read. */
 bool variables_read(struct project *p, const char *path, bool is_raw, struct name_map *variables);
+
+/* The 'inputs' of a variable whose value is the text of this expanded node. */
+const char *variables_used_by(struct project *p, const struct node *node);

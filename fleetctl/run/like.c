@@ -431,5 +431,6 @@ int run_like_check_data(const struct unit_file *job, const struct run_model *mod
 
 bool run_like_may_meet(const struct unit_file *job, const struct run_model *model)
 {
-    return model->activity == MODEL_CRASHING && needs_data_alone(job, model);
+    return (model->activity == MODEL_WAITING || model->activity == MODEL_CRASHING) &&
+           needs_data_alone(job, model);
 }

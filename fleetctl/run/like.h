@@ -10,7 +10,13 @@
 #include "units/file.h"
 #include "units/requirements.h"
 
-enum model_activity { MODEL_STOPPED, MODEL_CRASHING, MODEL_RUNNING };
+/* A later value is a greater danger to the data. */
+enum model_activity {
+    MODEL_STOPPED, /* Nothing but a command starts it. */
+    MODEL_WAITING, /* For its timer, or for something that it needs. */
+    MODEL_CRASHING,
+    MODEL_RUNNING,
+};
 
 /* It owns all members. All zero is an empty one. */
 struct run_model {

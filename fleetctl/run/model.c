@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/quadlet/compose_record.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "units/name.h"
 
@@ -62,8 +63,10 @@ static enum model_activity activity_of(const json_t *state)
     const bool has_just_restarted = ctl_api_number(state, "restarts") >= CRASH_RESTARTS &&
                                     ctl_api_number(state, "restartedSecondsAgo") <= CRASH_AGE_S;
 
-    if (streq(active, "inactive") || streq(sub, "exited"))
+    if (streq(sub, "exited"))
         return MODEL_STOPPED;
+    if (streq(active, "inactive"))
+        return MODEL_WAITING;
     if (streq(active, "failed") || strstr(sub, "auto-restart") != NULL || has_just_restarted)
         return MODEL_CRASHING;
     return MODEL_RUNNING;
@@ -77,12 +80,13 @@ static int read_activity(struct ctl *ctl, const json_t *unit, struct run_model *
     const int r = ctl_api_query(ctl->api, "state?unitName=", model->name, &reply, err);
     const json_t *states = json_object_get(reply, "states");
 
-    model->activity = is_launched && json_array_size(states) == 0 ? MODEL_RUNNING : MODEL_STOPPED;
+    model->activity = record_has(model->file, RECORD_SCHEDULED, "yes") ? MODEL_WAITING : MODEL_STOPPED;
+    if (is_launched && json_array_size(states) == 0)
+        model->activity = MODEL_RUNNING;
     JSON_FOREACH (state, states) {
         const enum model_activity activity = activity_of(state);
 
-        if (activity == MODEL_RUNNING ||
-            (activity == MODEL_CRASHING && is_launched && model->activity == MODEL_STOPPED))
+        if (activity > model->activity && (is_launched || activity == MODEL_RUNNING))
             model->activity = activity;
     }
     return r;

@@ -281,9 +281,9 @@ static int make_unit(struct run *run, const struct strlist *command, const char 
         r = run_check(run->file, err);
     if (r == 0 && !unit.options->force && run_like_may_meet(run->file, &run->model))
         print_warning(
-            "%s is crashing, and a restart may open its volumes beside the command; to prevent that, first "
-            "run: fleetctl stop %s",
-            run->model.name, run->model.name);
+            "%s is %s, and its next start may open its volumes beside the command; to prevent that, first "
+            "stop it and any timer of it",
+            run->model.name, run->model.activity == MODEL_CRASHING ? "crashing" : "waiting");
     if (r == 0 && unit.pipe_id == NULL && !run->is_console && has_input(unit.options))
         r = run_unit_read_input(STDIN_FILENO, &input, err);
     if (r == 0 && why_no_pipe != NULL)

@@ -106,9 +106,9 @@ def test_env_file_gaps_keep_the_clusters_values(b: Bench) -> None:
         (public | {".env": "# Nothing\n"}, ["of .env, because that file has no variable"]),
         ({}, ["values of defaults.env", "values of .env"]),
         ({".env": FILES[".env"]}, ["values of defaults.env"]),
-        (public | {".env": re.sub("=.*", "=", FILES[".env"])}, ["values of MODE, HOOK, STORE, which are empty here",
+        (public | {".env": re.sub("=.*", "=", FILES[".env"])}, ["values of MODE, HOOK, STORE, which are empty or incomplete here",
                                                                 "shop-web.DATABASE_URL keeps", "shop-web.SECRET_KEY keeps"]),
-        (public | {".env": FILES[".env"].replace(HOOK, "HOOK=${NOT_SET}\n")}, ["value of HOOK, which is empty here"])]
+        (public | {".env": FILES[".env"].replace(HOOK, "HOOK=${NOT_SET}\n")}, ["value of HOOK, which is empty or incomplete here"])]
     for files, parts in cases:
         assert shop.run(files) == 0 and shop.sent() == shop.unit and len(changes(b)) == 1, (files, shop.said)
         assert all(part in shop.said for part in parts) and ("keeps" in shop.said) == bool(parts), (files, shop.said)
@@ -131,6 +131,26 @@ def test_env_file_changes_need_no_option_and_are_named(b: Bench) -> None:
     assert shop.run({"defaults.env": "LEVEL=2\nMODE=dev\n"}) == 0 and shop.values() == VALUES | {"LEVEL": "2"}, shop.said
     assert shop.run(FILES, SHOP.replace("red", "red, HOOK: ''")) == 0 and "Environment=HOOK=\n" in shop.sent(), shop.said
     assert shop.run(FILES, words="apply --no-block --regenerate") == 0 and shop.sent() == shop.unit, shop.said
+
+
+def test_env_file_values_that_are_built_from_a_gap_stay(b: Bench) -> None:
+    files = {"defaults.env": "", ".env": "ID=hush-1\nHOOK=https://hooks.test/${ID}\nTEST=${HOOK}/test\nNONE=\nPAGE=/a${NONE}\n"}
+    shop = Applied(b, SHOP.replace("COLOR: red", "URL: 'https://${ID}.test'"), files)
+    assert shop.run(files | {".env": files[".env"].replace("hush-1", "")}) == 0 and shop.sent() == shop.unit, shop.said
+    assert "values of ID, HOOK, TEST, URL, which" in shop.said, shop.said
+    assert shop.run(files | {".env": files[".env"].replace("/a", "/b")}) == 0 and "PAGE (changed)" in shop.said, shop.said
+
+
+def test_env_file_values_that_change_their_file_renew_the_service(b: Bench) -> None:
+    shop = Applied(b)
+    assert shop.run({"defaults.env": FILES["defaults.env"] + HOOK, ".env": FILES[".env"].replace(HOOK, "")}) == 0, shop.said
+    assert shop.values() == VALUES and "HOOK (from another file)" in shop.said, shop.said
+
+
+def test_env_file_values_of_the_cluster_are_not_searched_for_a_guess(b: Bench) -> None:
+    shop = Applied(b, files=FILES | {".env": FILES[".env"].replace("hush-hook", "Xq7rT2vL9sKw4")})
+    shop.run({}, SHOP.replace("COLOR: red", "COLOR: red, PASSWORD: Xq7rT2vL9s"), words="diff")
+    assert "shop-web.PASSWORD" in shop.said and "HOOK" not in shop.said, shop.said
 
 
 def test_env_file_paths_are_still_guarded(b: Bench) -> None:
@@ -165,6 +185,8 @@ def test_env_file_of_an_older_cluster_stays_until_the_service_changes(b: Bench) 
         assert "can read the env_file values of web, until fleetctl apply --regenerate shop/compose.yaml" in shop.said
     shop.run(files, words="diff --regenerate")
     assert "-Environment=HOOK=***\n" in shop.said and " Environment=COLOR=red\n" in shop.said, shop.said
+    shop.run(files | {"defaults.env": ""}, words="diff")
+    assert "service web loses SIGNS, and shop/defaults.env has no variable here" in shop.said, shop.said
     assert shop.run({}) == 1 and "applied once with --regenerate" in shop.said, shop.said
     assert shop.run(files, words="apply --no-block --regenerate") == 0 and "hush" not in shop.sent(), shop.said
     assert "viewers can still read earlier revisions" in shop.said and "until" not in shop.said, shop.said

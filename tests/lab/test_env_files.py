@@ -99,7 +99,7 @@ def test_only_root_and_operators_find_a_marker(cluster: Cluster) -> None:
     web["environment"] = {"COLOR": "red"}
     project.apply("--no-build", starts="web")
     write_values(project, dict.fromkeys(VALUES, ""))
-    assert "which are empty here" in project.apply("--no-build")
+    assert "which are empty or incomplete here" in project.apply("--no-build")
     assert environment(project) == changed
     hashes = set(re.findall("[0-9a-f]{64}", project.run("fleetctl cat shop-web")))
     project.run("fleetctl rollback --release=1 shop/")

@@ -33,7 +33,7 @@ def test_a_purge_deletes_only_its_own_certificates_and_old_copies(cluster: Clust
     site.host.write("/root/shop/staging/web.service.d/url.conf",
                     "[X-Fleet]\nPublish=\nPublish=https://staging.test\nPublish=https://shop.test/preview\n")
     site.ctl("apply", "/root/shop")
-    site.ctl("apply", "--as=staging", "/root/shop")
+    site.ctl("apply", "--as=staging", "--force", "/root/shop")  # It has a path of shop.test.
     for unit, directory in (("web.service", "uploads"), ("staging-web.service", "staging-uploads")):
         [source] = cluster.where_truly(unit)
         source.write(f"/var/lib/{directory}/photo", unit)

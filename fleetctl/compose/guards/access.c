@@ -30,7 +30,7 @@ static bool mount_covers(const char *old_value, const char *new_value)
         if (!is_harmless(new_options.items[i], "ro " HARMLESS_MOUNT_OPTIONS) &&
             !strlist_has(&old_options, new_options.items[i]))
             return false;
-    if (new.is_writable && !old.is_writable)
+    if (old.source[0] == '\0' || (new.is_writable && !old.is_writable))
         return false;
     if (str_has_suffix(old.source, "/"))
         old.source[strlen(old.source) - 1] = '\0';

@@ -313,11 +313,13 @@ static int check_options(const struct batch *batch, struct item *item, const str
     return 0;
 }
 
-/* Otherwise a unit that is added or renamed would run the old tag of its file beside the released units. */
+/* Otherwise a unit that is added or renamed would run the old tag of its file beside the released units, and
+ * a service's new form could get another digest than the old one. */
 static int inherit_releases(struct batch *batch, struct known_manifests *manifests, struct err *err)
 {
     for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
-        const struct registry_unit *model = batch_find_released(batch, item);
+        const struct registry_unit *other_form = item->before == NULL ? batch_stored_form(batch, item) : NULL,
+                                   *model = other_form ?: batch_find_released(batch, item);
         const int r = model != NULL ? check_options(batch, item, model, manifests, err) : 0;
 
         if (r < 0)

@@ -23,20 +23,24 @@ static const char *copy_name(const struct unit_change *change)
 
 /* ---- DNS names ---- */
 
-/* Whether the URL was written for this copy, as pr-12.example.com and example.com/pr-12 were. */
+/* Whether the name was written for this copy, as api-pr-12.example.com was. */
 static bool is_named_after(const struct published_url *url, const char *copy)
 {
     _cleanup_(freep) char *label = xstrndup(url->name, strcspn(url->name, "."));
 
-    return prefix_is_word_of(copy, label) || prefix_is_word_of(copy, url->path);
+    return prefix_is_word_of(copy, label);
 }
 
-/* Whether one of the URLs gets the visitors of this name, by itself or by a wildcard. */
-static bool serves_name(const struct publish_rules *rules, const char *name)
+/* Whether one of the URLs gets the visitors of the wanted name. A wildcard leaves a copy its own names. */
+static bool serves_name(const struct publish_rules *rules, const struct published_url *wanted,
+                        const char *copy)
 {
-    for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++)
-        if (streq(url->name, name) || (url->name[0] == '*' && str_has_suffix(name, url->name + 1)))
+    for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++) {
+        const bool is_below = url->name[0] == '*' && str_has_suffix(wanted->name, url->name + 1);
+
+        if (streq(url->name, wanted->name) || (is_below && !is_named_after(wanted, copy)))
             return true;
+    }
     return false;
 }
 
@@ -71,8 +75,8 @@ static int check_url(const struct unit_changes *changes, const struct name_set *
         const struct registry_unit *unit = registry_unit(changes->registry, other->name);
         _cleanup_(freep) char *text = NULL, *who = NULL;
 
-        if (!serves_name(&registry_wanted_requirements(unit)->publish, url->name) &&
-            !serves_name(&unit->requirements->publish, url->name))
+        if (!serves_name(&registry_wanted_requirements(unit)->publish, url, copy) &&
+            !serves_name(&unit->requirements->publish, url, copy))
             continue;
         text = published_url_text(url);
         who = application_describe_unit(unit->name, application_after(changes, unit->name));
@@ -99,7 +103,7 @@ int check_copy_urls(struct unit_changes *changes, struct unit_change *change, st
         const bool had_it =
             change->before != NULL && has_url(&registry_wanted_requirements(change->before)->publish, url);
 
-        if (!had_it && !is_named_after(url, copy))
+        if (!had_it)
             r = check_url(changes, &publishers, copy, url, err);
     }
     return r;

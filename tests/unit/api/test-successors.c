@@ -250,6 +250,18 @@ static void test_a_finished_job_gets_a_schedule(void **state)
     assert_int_equal(stored(world, ONE)->desired, UNIT_STATE_LOADED);
 }
 
+static void test_the_new_form_keeps_the_digest(void **state)
+{
+#define TAGGED "Image=example.org/web:latest\n"
+#define DIGEST "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+    struct world *world = *state;
+
+    run(world, ONE, SINGLE(TAGGED "[X-Fleet-Quadlet]\nDigest=" DIGEST "\n", ""));
+    apply(world, applied(MANY, REPLICAS(2, TAGGED, "")), NULL, ONE);
+    ask(world, "GET", V1 "/units/" MANY, NULL);
+    assert_has(world, "\"imageDigest\":\"" DIGEST);
+}
+
 #define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
 
 int main(void)
@@ -259,6 +271,7 @@ int main(void)
         NEWEST(test_a_failed_successor_replaces_nothing),
         NEWEST(test_the_earlier_file_removes_the_successor),
         NEWEST(test_the_old_unit_stays_while_another_one_follows_it),
+        NEWEST(test_the_new_form_keeps_the_digest),
         NEWEST(test_other_units_of_one_name_are_strangers),
         NEWEST(test_a_service_gets_and_loses_its_schedule),
         NEWEST(test_a_finished_job_gets_a_schedule),

@@ -513,6 +513,7 @@ static const struct row {
     /* ---- access to the machine ---- */
     {.name = "a directory of the machine", WEB("volumes: ['/root/job:/h:ro']"), GAINS("/root/job")},
     {.name = "a device", WEB("devices: [/dev/kvm]"), GAINS("devices")},
+    {.name = "a GPU", WEB("gpus: all"), GAINS("gpus")},
     {.name = "several keys",
      WEB("privileged: true, pid: host, cap_add: [SYS_ADMIN, NET_ADMIN], security_opt: "
          "['apparmor:unconfined']"),

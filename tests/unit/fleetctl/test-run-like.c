@@ -101,7 +101,8 @@ static char *derive(const struct row *row)
         return xstrdup(err.text);
     }
     assert_false(row->fails);
-    assert_int_equal(run_like_may_meet(job, &model), row->activity == MODEL_CRASHING);
+    assert_int_equal(run_like_may_meet(job, &model),
+                     row->activity == MODEL_CRASHING || row->activity == MODEL_WAITING);
     return unit_file_serialize(job, NULL);
 }
 
@@ -253,6 +254,7 @@ static void two_containers_do_not_open_one_database(void **state)
          .activity = MODEL_RUNNING},
         {"", "-p|Container.Volume=own:/own|task", .wanted = "own:/own", .activity = MODEL_RUNNING},
         {VOLUME, .wanted = VOLUME, .activity = MODEL_CRASHING},
+        {VOLUME, .wanted = VOLUME, .activity = MODEL_WAITING},
         {VOLUME, .wanted = VOLUME, .activity = MODEL_STOPPED},
     };
 
