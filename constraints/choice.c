@@ -27,10 +27,16 @@ static bool lacks_device_of_follower(const struct planner *p, uint32_t id, uint3
     return false;
 }
 
+static bool may_create_devices(const struct requirements *r)
+{
+    return r->quadlet != NULL && r->quadlet->may_create_devices;
+}
+
 static bool avoids_any(const struct cluster_unit *unit)
 {
     return unit->facts->avoided_count > 0 || unit->facts->last_resort != NULL ||
-           unit->facts->avoids_reboots || unit->ties->followers.count > 0;
+           unit->facts->avoids_reboots || unit->ties->followers.count > 0 ||
+           may_create_devices(unit->facts->requirements);
 }
 
 /* 0: the unit does not avoid the machine. It takes a machine with a higher number only if no other fits. */
@@ -39,12 +45,15 @@ static uint32_t avoidance(const struct planner *p, uint32_t id, uint32_t machine
     const struct plan_unit *unit = p->cluster.units[id].facts;
 
     if (lacks_device_of_follower(p, id, machine))
-        return 4;
+        return 5;
     if (unit->last_resort != NULL && streq(unit->last_resort, p->cluster.machines[machine]->id))
-        return 3;
+        return 4;
     for (size_t i = 0; i < unit->avoided_count; i++)
         if (streq(unit->avoided[i], p->cluster.machines[machine]->id))
-            return 2;
+            return 3;
+    if (may_create_devices(unit->requirements) &&
+        fit_absent_device(p->cluster.machines[machine], unit->requirements) != NULL)
+        return 2;
     return unit->avoids_reboots && p->cluster.machines[machine]->awaits_reboot;
 }
 

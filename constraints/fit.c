@@ -181,7 +181,7 @@ static enum fit fit_podman(const struct plan_machine *m, const struct quadlet *q
 }
 
 /* The plan does not know where a global unit runs already. So only a machine's own word takes it away. */
-const char *fit_missing_device(const struct plan_machine *m, const struct requirements *r)
+const char *fit_absent_device(const struct plan_machine *m, const struct requirements *r)
 {
     const struct strlist *devices = quadlet_devices(r->quadlet);
 
@@ -198,6 +198,11 @@ const char *fit_missing_device(const struct plan_machine *m, const struct requir
             return devices->items[i];
     }
     return NULL;
+}
+
+const char *fit_missing_device(const struct plan_machine *m, const struct requirements *r)
+{
+    return r->quadlet != NULL && !r->quadlet->may_create_devices ? fit_absent_device(m, r) : NULL;
 }
 
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)

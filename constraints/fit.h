@@ -47,6 +47,8 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
                      struct strbuf *why);
 
 /* The first of the unit's devices that the machine lacks; NULL: none. Borrowed from 'r'. */
+const char *fit_absent_device(const struct plan_machine *m, const struct requirements *r);
+/* The same, unless the unit may create its devices. Such a unit only prefers the machines that have them. */
 const char *fit_missing_device(const struct plan_machine *m, const struct requirements *r);
 
 /* Checks only MachineMetadata, devices and Podman's version. */

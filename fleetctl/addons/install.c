@@ -141,7 +141,7 @@ static int add_entry_ports(struct ctl *ctl, const struct apply_files *files, jso
         addon_needs_add_entry_ports(&needs, unit);
         has_proxy = has_proxy || serves_tcp(unit);
     }
-    if (needs.ports.count == 0 && !has_proxy)
+    if (needs.entry_ports.count == 0 && !has_proxy)
         return 0;
     r = ctl_read_all(ctl, "units", "units", false, &units, err);
     JSON_FOREACH (stored, units) {
@@ -159,7 +159,7 @@ static int add_entry_ports(struct ctl *ctl, const struct apply_files *files, jso
         _cleanup_(requirements_freep) struct requirements *unit =
             requirements_new(file, ctl_api_text(proxy, "name"));
 
-        r = r ?: add_arguments(ctl, file, unit, &needs.ports, machines, err);
+        r = r ?: add_arguments(ctl, file, unit, &needs.entry_ports, machines, err);
     }
     return r;
 }

@@ -12,8 +12,8 @@ void addon_needs_add_entry_ports(struct addon_needs *needs, const struct require
     for (size_t i = 0; i < unit->publish.count; i++) {
         _cleanup_(freep) char *rule = xasprintf("%u/tcp", unit->publish.urls[i].entry_port);
 
-        if (unit->publish.urls[i].entry_port != 0 && !strlist_has(&needs->ports, rule))
-            strlist_add(&needs->ports, rule);
+        if (unit->publish.urls[i].entry_port != 0 && !strlist_has(&needs->entry_ports, rule))
+            strlist_add(&needs->entry_ports, rule);
     }
 }
 
@@ -37,4 +37,5 @@ void addon_needs_done(struct addon_needs *needs)
 {
     strlist_done(&needs->programs);
     strlist_done(&needs->ports);
+    strlist_done(&needs->entry_ports);
 }

@@ -8,8 +8,9 @@ struct requirements;
 
 /* All zero is an empty one. */
 struct addon_needs {
-    struct strlist programs; /* The values of RequiresProgram=. */
-    struct strlist ports;    /* The values of OpenPort= in the manifests, each only once. */
+    struct strlist programs;    /* The values of RequiresProgram=. */
+    struct strlist ports;       /* The values of OpenPort= in the manifests, each only once. */
+    struct strlist entry_ports; /* Those of Publish=tcp://, in the same form. */
 };
 
 /* Ignores a unit that belongs to no add-on. */

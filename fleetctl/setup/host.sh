@@ -149,7 +149,20 @@ step_firewall()
     done
 }
 
-# open PREFIX PORT/PROTOCOL...: a port stays as it is if it has a rule, or if the administrator has deleted that of this script.
+# has_stranger PORT/PROTOCOL: whether a program that is no unit of fleet listens there, other than on loopback.
+has_stranger()
+{
+    local pid unit
+
+    for pid in $(ss -Hlnp "--${1#*/}" "sport = :${1%/*}" | grep -Ev '^(\S+ +){3}(127\.|\[::1\])' | grep -Po 'pid=\K[0-9]+'); do
+        unit=$(grep -Pom1 '^0::.*?/\K[^/]+\.service' "/proc/$pid/cgroup") || return 0
+        [ -e "/run/systemd/system/$unit" ] || return 0
+    done
+    return 1
+}
+
+# open PREFIX PORT/PROTOCOL...: a port stays as it is if it has a rule, if the administrator has deleted that of this script, or if
+# a rule would expose another program.
 step_open()
 {
     local firewall known port
@@ -159,6 +172,10 @@ step_open()
     known=$("list_$firewall"; cat $own_rules 2>/dev/null || true)
     for port in "${@:2}"; do
         ! grep -qwF "$port" <<<"$known" || continue
+        if has_stranger "$port"; then
+            echo "$1left $port closed in $firewall, because another program listens on it"
+            continue
+        fi
         "change_$firewall" add "$port" >/dev/null
         record_rule "$port"
         echo "$1allowed $port in $firewall"

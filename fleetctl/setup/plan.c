@@ -393,6 +393,19 @@ static void plan_settings(struct planner *p, const struct survey *host)
             "service_network=CIDR");
 }
 
+/* The new host may be no entry host, or have a program of its own on such a port. "apply --install" knows
+ * both. */
+static void warn_of_entry_ports(struct planner *p, const struct survey *host)
+{
+    _cleanup_(freep) char *ports = strlist_join(&p->input->addons->entry_ports, ", ");
+
+    if (host_is_new(plan_of(p, host)) && *host->firewall != '\0' && p->input->addons->entry_ports.count > 0)
+        strlist_take(&p->plan->warnings,
+                     xasprintf("setup does not open the published ports %s in %s on %s: afterwards, run "
+                               "fleetctl apply --install publish/",
+                               ports, host->firewall, host->hostname));
+}
+
 static void plan_firewalls(struct planner *p)
 {
     _cleanup_(strlist_done) struct strlist addresses = {0};
@@ -407,6 +420,8 @@ static void plan_firewalls(struct planner *p)
         if (host_takes_part(plan_of(p, host)) && addresses.count > 0)
             addresses_plan_rules(host, &addresses, &p->input->addons->ports, plan_of(p, host),
                                  &p->plan->warnings);
+    HOST_FOREACH (host, p)
+        warn_of_entry_ports(p, host);
 }
 
 /* The list of members decides which cluster a host joins, whom the firewalls admit, and which hosts are

@@ -15,6 +15,7 @@
 #include "raftstore/registry/state.h"
 #include "units/instances.h"
 #include "units/name.h"
+#include "units/quadlet/devices.h"
 
 struct registry_list { /* Never empty. */
     enum registry_index index;
@@ -142,16 +143,20 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
 
 static void add_devices_of(struct indexing *to, const struct registry_content *content)
 {
-    if (content != NULL && content != to->unit->content)
+    if (content != NULL && content != to->unit->content &&
+        devices_may_be_in(content->text, content->text_size))
         add_keys(to, INDEX_DEVICES, quadlet_devices(registry_requirements(to->unit, content)->quadlet));
 }
 
+/* A rollback must know where the devices of an earlier revision are. */
 static void find_devices(struct indexing *to, const struct registry_unit *unit)
 {
     if (unit->requirements->quadlet == NULL)
         return;
     add_keys(to, INDEX_DEVICES, &unit->requirements->quadlet->devices);
     add_devices_of(to, registry_wanted_content(unit));
+    for (size_t i = 0; i < unit->revision_count; i++)
+        add_devices_of(to, unit->revisions[i].content);
     for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
          copy = registry_next_copy(copy))
         add_devices_of(to, copy->content);

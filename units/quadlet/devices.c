@@ -55,6 +55,16 @@ void devices_add_gpus(struct strlist *names, const char *value)
     }
 }
 
+bool devices_may_be_in(const char *text, size_t size)
+{
+    static const char *const words[] = {"AddDevice", "--device", "--gpus"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (memmem(text, size, words[i], strlen(words[i])) != NULL)
+            return true;
+    return false;
+}
+
 bool devices_service_has(const struct unit_file *service, const char *unit, const char *name)
 {
     _cleanup_(strlist_done) struct strlist flags = {0}, values = {0}, gpus = {0}, names = {0};

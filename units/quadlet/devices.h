@@ -29,6 +29,9 @@ void devices_add_value(struct strlist *names, const char *value);
 /* The same for a value of --gpus. */
 void devices_add_gpus(struct strlist *names, const char *value);
 
+/* False if the text of a unit names no device. That is much faster than to parse it. */
+bool devices_may_be_in(const char *text, size_t size);
+
 /* Whether the service 'unit', which the generator has made, has the device. */
 bool devices_service_has(const struct unit_file *service, const char *unit, const char *name);
 

@@ -245,6 +245,8 @@ static void read_devices(const struct reader *rd)
         devices_add_value(&rd->quadlet->devices, values.items[i]);
     for (size_t i = 0; i < gpus.count; i++)
         devices_add_gpus(&rd->quadlet->devices, gpus.items[i]);
+    rd->quadlet->may_create_devices =
+        rd->quadlet->devices.count > 0 && unit_file_last(rd->file, "Service", "ExecStartPre")[0] != '\0';
 }
 
 static void read_members(struct reader *rd, const char *instance)

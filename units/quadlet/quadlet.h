@@ -67,6 +67,7 @@ struct quadlet {
     struct strlist secrets;  /* The names in Secret=. */
     struct strlist networks; /* Network=, without the options behind a colon. */
     struct strlist devices;  /* The names of those that it cannot start without (devices.h). */
+    bool may_create_devices; /* It has a command before its start, such as modprobe. */
     struct podman_need podman;
     bool too_large; /* Values beyond the limits were left out. */
 };

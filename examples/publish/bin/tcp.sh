@@ -5,9 +5,9 @@
 # Prints the lines "PORT SERVICE ADDRESS TARGET [guarded]".
 tcp_routes() { table 'tcp :[0-9]+ / [a-z0-9_-]+ [0-9a-f.:]+ [0-9]+( guarded)?' | sed -E 's,^tcp :([0-9]+) /,\1,'; }
 
-# Prints "PORT SERVICE" for each route whose port another user has. An outgoing connection has its port, too. The kernel
+# Prints "PORT SERVICE" for each route whose port another user has now. An outgoing connection has its port, too. The kernel
 # lists the listening sockets first, so the connections of a busy host are read only for a port in their range.
-print_taken_ports() {
+print_busy_ports() {
 	local lines first last
 	lines=$(tcp_routes)
 	[[ $lines ]] || return 0
@@ -26,6 +26,29 @@ print_taken_ports() {
 		}' <<<"$lines"
 }
 
+# A unit hands its port over soon after the route has come. A program that has kept it for longer, such as sshd, may only be
+# restarting, and must find it free.
+handover_s=300
+restart_s=120
+
+# Prints "PORT SERVICE" for each route to leave out. The file busy-PORT says when the port was first and last seen busy.
+print_taken_ports() {
+	local busy now port service first last
+	busy=$'\n'$(print_busy_ports)
+	read -r now _ </proc/uptime
+	now=${now%.*}
+	while read -r port service _; do
+		read -r first last 2>/dev/null <"/run/publish/busy-$port" || first=$now last=$now
+		if [[ $busy == *$'\n'"$port "* ]]; then
+			echo "$first $now" >"/run/publish/busy-$port.$$" && mv "/run/publish/busy-$port"{".$$",}
+		elif ((last - first < handover_s || now - last > restart_s)); then
+			[[ ! -e /run/publish/busy-$port ]] || rm -f "/run/publish/busy-$port"
+			continue
+		fi
+		echo "$port $service"
+	done < <(tcp_routes)
+}
+
 serves_only_tcp() { [[ $(table "tcp :[0-9]+ / $1 .*") && -z $(table "https? [^ ]+ [^ ]+ $1 .*") ]]; } # SERVICE
 
 # The rules of backend-SERVICE.cfg may need HTTP, so a service with pages has another file for its TCP ports.
@@ -38,6 +61,9 @@ print_tcp_rules() { # SERVICE
 	local lines kind path value number=0
 	lines=$(guards "$1")
 	[[ $lines ]] || echo "    tcp-request connection reject"
+	if [[ ${TRUSTED_PROXIES:-} ]] && grep -Eq '^allow [^ ]+ / ' <<<"$lines"; then
+		echo "    tcp-request connection reject if { src -f trusted.list } !{ src $probe_source }" # It hides its clients.
+	fi
 	while read -r kind _ path value; do
 		[[ $kind == allow && $path == / ]] || continue
 		number=$((number + 1))
@@ -47,12 +73,11 @@ print_tcp_rules() { # SERVICE
 }
 
 # A connection may be idle for a day. It ends a minute after a host has died, or after the instance has stopped reading.
-# fleet takes a probe's connection that stays open for a success, so that one has no retries.
-print_tcp_backend() { # NAME PORT SERVICE ADDRESS TARGET RETRIES
+print_tcp_backend() { # NAME PORT SERVICE ADDRESS TARGET [LINE...]
 	cat <<-END
 		backend $1
 		    mode tcp
-		    retries $6
+		    retries 14
 		    timeout server 1d
 		    timeout tunnel 1d
 		    option srvtcpka
@@ -61,7 +86,7 @@ print_tcp_backend() { # NAME PORT SERVICE ADDRESS TARGET RETRIES
 		    default-server tcp-ut 1m
 	END
 	print_tcp_snippet "$2" "$3"
-	echo "    server service $4:$5"
+	printf '    %s\n' "${@:6}" "server service $4:$5"
 }
 
 # With its own limit, a flood of connections leaves room for the other sites.
@@ -84,8 +109,9 @@ print_tcp_port() { # PORT SERVICE ADDRESS TARGET [guarded]
 	[[ -z ${5:-} ]] || print_tcp_rules "$2"
 	echo "    use_backend probe-$1 if { src $probe_source }"
 	echo "    default_backend tcp-$1-$2"
-	print_tcp_backend "tcp-$1-$2" "${@:1:4}" 14
-	print_tcp_backend "probe-$1" "${@:1:4}" 0
+	print_tcp_backend "tcp-$1-$2" "${@:1:4}"
+	# fleet takes a probe's connection that stays open for a success, so it must end soon, whatever the snippet says.
+	print_tcp_backend "probe-$1" "${@:1:4}" "retries 0" "timeout connect 500ms"
 }
 
 # The file "taken" has the ports to leave out.

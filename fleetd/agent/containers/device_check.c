@@ -71,7 +71,7 @@ struct device_state {
 static bool applies(const struct preparation *p)
 {
     return quadlet_devices(p->requirements->quadlet)->count > 0 && assignment_launches(p->assignment) &&
-           unit_file_last(p->file, "Service", "ExecStartPre") == NULL;
+           !p->requirements->quadlet->may_create_devices;
 }
 
 /* NULL: the host has all. The caller owns the text. */

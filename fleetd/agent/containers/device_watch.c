@@ -17,6 +17,7 @@
 #define FILE_NAME      "devices"
 #define ROUND_MS       10000u
 #define CDI_MS         (5 * 60000u) /* A CDI name costs a container. */
+#define RETRIES        (CDI_MS / ROUND_MS)
 #define TASK_NAMES_MAX 64u
 
 enum device_state { STATE_UNCHECKED, STATE_ABSENT, STATE_PRESENT, STATE_GONE, STATE_COUNT };
@@ -31,6 +32,8 @@ static const char *const words[STATE_COUNT] = {
 struct device {
     enum device_state state;
     bool is_due;
+    unsigned retries; /* Rounds in which it is checked after its loss: Podman may have failed, or the driver
+                         be late. */
 };
 
 /* ---- the results ---- */
@@ -102,7 +105,8 @@ void device_watch_load(struct agent *agent, const char *directory)
         podman_output_values(watch->saved, words[state], &names);
         for (size_t i = 0; i < names.count && i < DEVICE_NAMES_MAX; i++)
             if (device_name_is_valid(names.items[i]))
-                NAME_MAP_ENSURE(&watch->devices, names.items[i], struct device)->state = state;
+                *NAME_MAP_ENSURE(&watch->devices, names.items[i], struct device) =
+                    (struct device){.state = state, .retries = state >= STATE_PRESENT ? RETRIES : 0};
     }
     update_digest(watch);
 }
@@ -150,10 +154,15 @@ static void take_result(struct agent *agent, const char *output)
         const char *name = watch->checking.items[i];
         struct device *device = name_map_get(&watch->devices, name);
 
-        if (device != NULL && device_check_has(output, name))
+        if (device == NULL)
+            continue;
+        if (device_check_has(output, name)) {
             device->state = STATE_PRESENT;
-        else if (device != NULL)
+            device->retries = RETRIES;
+        } else {
             device->state = is_in_use(agent, name) ? STATE_GONE : STATE_ABSENT;
+            device->retries -= device->retries > 0;
+        }
     }
     strlist_done(&watch->checking);
 }
@@ -175,6 +184,11 @@ static uint64_t cdi_stamp(void)
     return stamp;
 }
 
+static bool is_in_doubt(const struct device *device)
+{
+    return device->state == STATE_ABSENT ? device->retries > 0 : device->state != STATE_PRESENT;
+}
+
 static void begin_round(struct agent *agent, uint64_t now_ms)
 {
     struct device_watch *watch = &agent->podman.devices;
@@ -182,8 +196,8 @@ static void begin_round(struct agent *agent, uint64_t now_ms)
     const bool with_cdi = stamp != watch->cdi_stamp || now_ms >= watch->cdi_ms;
 
     NAME_MAP_FOREACH (struct device, device, &watch->devices)
-        device->is_due = device->is_due || with_cdi || device->state == STATE_UNCHECKED ||
-                         device->state == STATE_GONE || device_name_is_path(name_map_name(device));
+        device->is_due =
+            device->is_due || with_cdi || is_in_doubt(device) || device_name_is_path(name_map_name(device));
     watch->round_ms = now_ms + ROUND_MS;
     watch->cdi_stamp = stamp;
     if (with_cdi)

@@ -50,6 +50,8 @@ static bool is_away(const struct related_unit *unit)
         return true;
     if (unit->active == ACTIVE_STATE_INACTIVE)
         return !unit->is_on_demand;
+    if (unit->active == ACTIVE_STATE_FAILED)
+        return !unit->is_retried;
     return !active_state_is_active_or_reloading(unit->active);
 }
 

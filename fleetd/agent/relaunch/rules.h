@@ -45,6 +45,7 @@ struct related_unit {
     enum { RESULT_SUCCESS, RESULT_SIGNAL, RESULT_START_LIMIT, RESULT_OTHER } result;
     bool has_job;
     bool is_on_demand;   /* It is inactive without a stop: a oneshot, a skipped or an unneeded unit. */
+    bool is_retried;     /* A mount, or a oneshot that is no job. After a failure, nothing else starts it. */
     uint32_t restarts;   /* By Restart=, since its last other start. */
     uint64_t began_us;   /* When it has last left "inactive" or "failed", */
     uint64_t entered_us; /* has become active, */

@@ -94,6 +94,8 @@ static void describe(const struct agent *agent, struct related_unit *unit, const
     unit->result = result >= 0 ? result : RESULT_OTHER;
     unit->has_job = p->job != 0;
     unit->is_on_demand = is_on_demand(unit, p, own);
+    unit->is_retried =
+        (own == NULL || !own->is_job) && (streq(p->type, "oneshot") || str_has_suffix(unit->name, ".mount"));
     if (own != NULL)
         unit->stopped_us = own->record.relaunch.stopped_us;
     else if (load_state_from_string(p->load) == LOAD_STATE_NOT_FOUND) /* The agent may have removed it. */

@@ -176,8 +176,7 @@ static int check_stored_takers(const struct unit_changes *changes, struct entry 
     REGISTRY_FOREACH (unit, changes->registry, INDEX_ALL, "") {
         const struct unit_change *change = changes_find(changes, unit->name);
 
-        if (unit->desired != UNIT_STATE_INACTIVE && changes_leave_file(changes, unit) &&
-            (change == NULL || !change->destroy) &&
+        if (changes_leave_file(changes, unit) && (change == NULL || !change->destroy) &&
             is_in_the_way(changes, entry, unit->name, unit->requirements, url->entry_port))
             return err_set(err, -EINVAL,
                            "Publish=%s: %s takes that port on its host: choose another port, or in that "

@@ -26,7 +26,8 @@ static bool may_have_data(const struct registry *registry, const struct registry
 
     if (registry_binding(registry, unit) != NULL || registry_is_sticky(registry, unit->requirements))
         return true;
-    return state->sticky != STICKY_NO && (state->written.count > 0 || state->has_unnamed);
+    return state->sticky != STICKY_NO &&
+           (state->written.count + state->opened.count > 0 || state->has_unnamed);
 }
 
 static bool is_rolled_out_to(const struct registry *registry, const struct registry_unit *unit)
