@@ -134,6 +134,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/proxies.c fleetd/api/units/proxies.h \
 	fleetd/api/units/url_probes.c fleetd/api/units/url_probes.h \
 	fleetd/api/units/url_queries.c fleetd/api/units/url_queries.h \
+	fleetd/api/units/url_results.c fleetd/api/units/url_results.h \
 	fleetd/api/units/url_survey.c \
 	fleetd/api/units/url_visits.c \
 	fleetd/api/units/urls.c fleetd/api/units/urls.h \

@@ -12,9 +12,9 @@
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/proxies.h"
+#include "fleetd/api/units/url_results.h"
 #include "fleetd/api/units/urls.h"
 #include "protocol/url_probe.h"
-#include "raftstore/registry/sites.h"
 
 struct url_probe {
     struct api_request *request;
@@ -79,17 +79,6 @@ static unsigned waited_s(const struct url_probe *probe)
     return (unsigned)((api_now_ms(probe->request->api) - probe->asked_ms + 500) / 1000);
 }
 
-/* A proxy's own errors have the meanings of RFC 9110, section 15.6. */
-const char *url_proxy_cause(unsigned status)
-{
-    switch (status) {
-    case 502: return "the instance fails, closes the connection, or speaks TLS or only HTTP/2";
-    case 503: return "no instance accepts connections, or the instance refuses the request";
-    case 504: return "the instance does not respond in time";
-    default: return "the instance fails";
-    }
-}
-
 static char *explain(const struct url_probe *probe, unsigned status)
 {
     if (status == URL_PROBE_TIMED_OUT)
@@ -133,23 +122,6 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     else
         record(probe);
     api_request_release(request);
-}
-
-const char *url_responding_hash(const struct registry_unit *unit)
-{
-    const struct registry_revision *rollout = registry_rollout(unit);
-
-    return rollout == NULL || rollout->state == ROLLOUT_DONE ? unit->content->hash : "";
-}
-
-bool url_is_recorded(const struct registry *registry, const struct registry_unit *unit,
-                     const struct published_url *url)
-{
-    _cleanup_(freep) char *text = published_url_text(url);
-
-    return registry_site(registry, unit, url) != NULL &&
-           (strlist_has(&registry_extras(unit)->served_urls, text) ||
-            !streq(url_responding_hash(unit), registry_wanted_content(unit)->hash));
 }
 
 /* The URL with this text. Without a text, the first one that is not recorded. */

@@ -33,13 +33,3 @@ int api_urls_look(struct api_request *request, const struct url_request *request
  * caller owns it. */
 json_t *api_url_last_response(const struct api_request *request, const struct registry_unit *unit,
                               const struct published_url *url);
-
-/* ---- for url_visits.c ---- */
-
-/* The unit file that a request reaches; "": unknown, because a rollout has not ended. */
-const char *url_responding_hash(const struct registry_unit *unit);
-/* Whether the registry would learn nothing from a success. */
-bool url_is_recorded(const struct registry *registry, const struct registry_unit *unit,
-                     const struct published_url *url);
-/* What a proxy's status from 500 on means. Static. */
-const char *url_proxy_cause(unsigned status);

@@ -11,6 +11,7 @@
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/units/url_probes.h"
 #include "fleetd/api/units/url_queries.h"
+#include "fleetd/api/units/url_results.h"
 #include "fleetd/api/units/urls.h"
 #include "fleetd/scheduler/urls/responses.h"
 #include "protocol/url_probe.h"
@@ -46,7 +47,8 @@ struct survey {
     struct api_request *request;
     json_t *response;
     uint64_t end_ms;
-    url_look_done *done; /* NULL: the registry records the successes. */
+    bool only_looks;     /* Otherwise the registry records the successes. */
+    url_look_done *done; /* If it only looks. */
     size_t count, begun, open;
     struct probe probes[];
 };
@@ -258,7 +260,7 @@ static void take_proxy_status(struct probe *probe, unsigned status, bool is_redi
         set_proxy_status(probe, "no instance has it");
         return;
     }
-    if (may_have_lost_page(probe, unit, url) && probe->survey->done == NULL)
+    if (may_have_lost_page(probe, unit, url) && !probe->survey->only_looks)
         url_query_renew_report(request, &query);
     why = send_query(probe, &query);
     if (why != NULL)
@@ -300,7 +302,7 @@ static void begin_probe(struct probe *probe)
         return;
     }
     /* Without its route, the URL would get the proxy's 404, or another service's response. */
-    if (probe->survey->done == NULL)
+    if (!probe->survey->only_looks)
         urls_check(request, unit, url, &route);
     else
         urls_check_route(request, unit, url, &route);
@@ -317,7 +319,7 @@ static void begin_probe(struct probe *probe)
     if (was_tried(probe, query.machine->id))
         return;
     snprintf(probe->machine_id, sizeof probe->machine_id, "%s", query.machine->id);
-    if (probe->survey->done != NULL)
+    if (probe->survey->only_looks)
         http_json_set_text(probe->item, "host", query.machine->hostname);
     probe->begun_ms = api_now_ms(request->api);
     probe->proxy = xstrdup(query.unit);
@@ -360,7 +362,7 @@ static int advance(struct survey *survey)
         begin_probe(&survey->probes[survey->begun++]);
     if (survey->open > 0)
         return 0;
-    if (survey->done == NULL)
+    if (!survey->only_looks)
         return record_and_answer(survey);
     survey->done(survey->response);
     return answer(survey->request, NULL);
@@ -468,6 +470,7 @@ int api_urls_look(struct api_request *request, const struct url_request *request
     assert(count <= URL_REQUESTS_MAX);
     survey->request = request;
     survey->response = response;
+    survey->only_looks = done != NULL;
     survey->done = done;
     survey->end_ms = api_now_ms(request->api) + URL_PROBE_MAX_MS;
     survey->count = count * tries;
@@ -477,7 +480,7 @@ int api_urls_look(struct api_request *request, const struct url_request *request
         survey->probes[i] = (struct probe){
             .survey = survey,
             .first = &survey->probes[i - i % tries],
-            .item = done != NULL ? add_try(wanted->item) : wanted->item,
+            .item = survey->only_looks ? add_try(wanted->item) : wanted->item,
             .unit = xstrdup(wanted->unit->name),
             .url = published_url_text(wanted->url),
             .wait_ms = url_visit_wait_ms(wanted->wait_ms),
