@@ -56,3 +56,7 @@ void tree_disk_discard(const char *directory, const char *hash)
 void tree_disk_sweep(const char *directory, const struct strlist *keep)
 {
 }
+
+void tree_disk_close_private(const char *directory)
+{
+}
