@@ -134,7 +134,8 @@ def test_env_file_changes_need_no_option_and_are_named(b: Bench) -> None:
 
 
 def test_env_file_values_that_are_built_from_a_gap_stay(b: Bench) -> None:
-    files = {"defaults.env": "", ".env": "ID=hush-1\nHOOK=https://hooks.test/${ID}\nTEST=${HOOK}/test\nNONE=\nPAGE=/a${NONE}\n"}
+    files = {"defaults.env": "",
+             ".env": "ID=hush-1\nHOOK=https://hooks.test/${ID}\nTEST=${HOOK}/test\nNONE=\nPAGE=/a${NONE}\n"}
     shop = Applied(b, SHOP.replace("COLOR: red", "URL: 'https://${ID}.test'"), files)
     assert shop.run(files | {".env": files[".env"].replace("hush-1", "")}) == 0 and shop.sent() == shop.unit, shop.said
     assert "values of ID, HOOK, TEST, URL, which" in shop.said, shop.said

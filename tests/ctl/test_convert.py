@@ -855,7 +855,8 @@ def test_a_request_for_gpus_becomes_cdi_names(b: Bench) -> None:
             (reserved("capabilities: [gpu]"), ["nvidia.com/gpu=all"], False),
             (reserved("driver: nvidia, count: all, capabilities: [gpu, video]"), ["nvidia.com/gpu=all"], False),
             (reserved("driver: nvidia, count: 0, capabilities: [gpu]"), [], False),
-            (reserved("driver: nvidia, device_ids: ['0', 3], capabilities: [gpu]"), ["nvidia.com/gpu=0", "nvidia.com/gpu=3"], False),
+            (reserved("driver: nvidia, device_ids: ['0', 3], capabilities: [gpu]"),
+             ["nvidia.com/gpu=0", "nvidia.com/gpu=3"], False),
             (reserved("driver: cdi, device_ids: [amd.com/gpu=all], capabilities: [gpu]"), ["amd.com/gpu=all"], False)):
         files, output = convert(b, f"{WEB}    {line}\n")
         assert re.findall("^AddDevice=(.*)", "".join(files.values()), re.MULTILINE) == devices, (line, files)

@@ -79,7 +79,7 @@ def check_a_taken_port(ports: Ports) -> None:
     wait_until(lambda: ports.says(two, 1883) == "hello\n", 60, "the proxy to serve its other port")
 
     # A program that has had the port for long finds it free after a pause.
-    two.run(["sh", "-c", "for i in $(seq 20); do echo \"-1000 $(cut -d. -f1 /proc/uptime)\" >/run/publish/busy-2525; sleep .05; done"])
+    two.run(["sh", "-c", "for i in $(seq 20); do sed -i 's/^[^ ]*/-1000/' /run/publish/busy-2525; sleep .05; done"])
     two.systemctl("stop", "stranger2")
     ports.apply("third", "Publish=tcp://third.test:2002")
     assert ports.says(two, 2002) == "hello\n" and ports.says(two, 2525) == ""
