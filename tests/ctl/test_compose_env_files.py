@@ -187,7 +187,7 @@ def test_env_file_of_an_older_cluster_stays_until_the_service_changes(b: Bench) 
     shop.run(files, words="diff --regenerate")
     assert "-Environment=HOOK=***\n" in shop.said and " Environment=COLOR=red\n" in shop.said, shop.said
     shop.run(files | {"defaults.env": ""}, words="diff")
-    assert "service web loses SIGNS, and shop/defaults.env has no variable here" in shop.said, shop.said
+    assert "service web loses SIGNS, and defaults.env has no variable here" in shop.said, shop.said
     assert shop.run({}) == 1 and "applied once with --regenerate" in shop.said, shop.said
     assert shop.run(files, words="apply --no-block --regenerate") == 0 and "hush" not in shop.sent(), shop.said
     assert "viewers can still read earlier revisions" in shop.said and "until" not in shop.said, shop.said

@@ -361,3 +361,29 @@ def test_what_cannot_work_is_refused_before_any_change(cluster: Cluster) -> None
     project.file["services"]["db"]["x-fleet"]["MachineID"] = home.name
     assert "external volume" not in project.run(as_person, 0, "http://shop.test")
     project.run("fleetctl exec shop-db cat /data/table", 0, "row")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=900)
+def test_a_purge_deletes_shared_volumes_however_far_the_first_start_came(cluster: Cluster) -> None:
+    registry = with_addresses(cluster)
+    image = registry.push("app:1", Image("app"))
+    volumes = ["media:/media", "reports:/reports", "scripts:/scripts"]
+    never = {"test": ["CMD", "false"], "interval": "1s", "start_period": "10m"}
+    always = {"test": ["CMD", "true"], "interval": "1s"}
+    crash = {"command": ["sh", "-c", "touch /media/log; exit 1"], "restart": "always"}
+    cases: dict[str, list[dict[str, Any]]] = {
+        "serves": [{}, {}, {}], "starts": [{}, {"healthcheck": never}, {}], "waits": [{"healthcheck": never}, {}, {}],
+        "crashes": [{}, crash, {}], "helpless": [{}, {}, crash]}
+    for name, (db, web, worker) in cases.items():
+        after = {"condition": "service_healthy"}
+        project = Project(cluster, name, {
+            "db": service(image, **{"healthcheck": always, "volumes": ["rows:/rows"], **db}),
+            "web": service(image, **{"healthcheck": always, "volumes": volumes, "depends_on": {"db": after}, **web}),
+            "worker": service(image, volumes=volumes, depends_on={"web": after}, **worker),
+            "sweeper": service(image, volumes=volumes, depends_on={"web": after}, **worker),
+        }, volumes={"rows": {}, "media": {}, "reports": {}, "scripts": {}})
+        project.attempt(f"{APPLY} --deadline={120 if name == 'serves' else 8}s")
+        code, output = project.attempt(f"fleetctl destroy --purge {name}/")
+        kept = [host.run(["podman", "volume", "ls", "-q"]).stdout for host in cluster.hosts]
+        assert code == 0 and not any(kept), (name, kept, output)
+        project.run(f"{APPLY} --dry-run")

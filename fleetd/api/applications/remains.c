@@ -24,13 +24,33 @@ static json_t *data_json(const struct other_data *other, const char *name, const
     return json;
 }
 
-/* A home records a directory only after the unit has served with it. A unit that fails may write, too. */
+/* Whether the data is a volume that Quadlet has named after a file of the unit. No other program has it. */
+static bool is_named_after_file(const struct quadlet *quadlet, const char *name)
+{
+    for (size_t i = 0; quadlet != NULL && i < quadlet->mount_count; i++) {
+        const char *source = quadlet->mounts[i].source;
+        _cleanup_(freep) char *own = NULL;
+
+        if (!str_has_suffix(source, ".volume"))
+            continue;
+        own = xasprintf(QUADLET_VOLUME_PREFIX "systemd-%.*s", (int)(strrchr(source, '.') - source), source);
+        if (streq(name, own))
+            return true;
+    }
+    return false;
+}
+
+/* A home records a directory only after the unit has served with it. A unit that fails may write, too. Before
+ * its first process, a directory may still be that of another program. */
 static bool is_unrecorded(const struct registry *registry, const struct registry_home *home, const char *name)
 {
     const struct registry_unit *unit = registry_unit(registry, home->unit);
 
-    return unit != NULL && home->stage == HOME_USED && !strlist_has(&home->directories, name) &&
-           strlist_has(&unit->requirements->state.directories, name);
+    if (unit == NULL || strlist_has(&home->directories, name) ||
+        !strlist_has(&unit->requirements->state.directories, name))
+        return false;
+    return home->stage == HOME_USED ||
+           (home->stage == HOME_NEW && is_named_after_file(unit->requirements->quadlet, name));
 }
 
 json_t *remains_data_json(const struct registry *registry, const char *id, const struct strlist *units)
