@@ -45,6 +45,7 @@ struct container {
     char *id;
     uint64_t main_pid, pid; /* Of conmon, and of the container's first process. */
     int main_fd;            /* It becomes readable when conmon ends; -1: the kernel has no such thing. */
+    struct strlist podman;  /* The program, with the global options of this container, such as --root. */
     uint64_t timeout_ms;
     struct check_times times;
     struct strlist check; /* The command, with a NULL at its end. Empty: the container has none. */
@@ -57,6 +58,7 @@ static void container_done(struct container *c)
 {
     free(c->id);
     closep(&c->main_fd);
+    strlist_done(&c->podman);
     strlist_done(&c->check);
 }
 
@@ -138,6 +140,38 @@ static char *container_id(uint64_t main_pid)
     return NULL;
 }
 
+/* conmon has the command that cleans up after the container: Podman's global options, then "container
+ * cleanup". */
+static void find_podman(struct container *c)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    read_proc(c->main_pid, "cmdline", '\0', &words);
+    strlist_done(&c->podman);
+    strlist_add(&c->podman, "podman");
+    for (size_t i = 1; i + 1 < words.count; i++) {
+        if (!streq(words.items[i], "--exit-command-arg"))
+            continue;
+        if (streq(words.items[++i], "container"))
+            break;
+        strlist_add(&c->podman, words.items[i]);
+    }
+}
+
+/* As run(), with the container's id behind the arguments. */
+static bool run_podman(const struct container *c, char *const arguments[], char end, struct strlist *output)
+{
+    _cleanup_(strlist_done) struct strlist command = {0};
+
+    strlist_copy(&command, &c->podman);
+    for (char *const *argument = arguments; *argument != NULL; argument++)
+        strlist_add(&command, *argument);
+    strlist_add(&command, "--");
+    strlist_add(&command, c->id);
+    strlist_take(&command, NULL);
+    return run(command.items, end, output);
+}
+
 /* Only Podman knows the check: it may be the image's, or have variables. Returns whether Podman has told. */
 static bool inspect(struct container *c)
 {
@@ -146,7 +180,8 @@ static bool inspect(struct container *c)
     bool is_script;
     size_t first;
 
-    if (!run(ARGUMENTS("podman", "container", "inspect", inspect_format, "--", c->id), '\0', &fields))
+    find_podman(c);
+    if (!run_podman(c, ARGUMENTS("container", "inspect", inspect_format), '\0', &fields))
         return false;
     if (fields.count <= FIELD_CHECK || streq(fields.items[FIELD_CHECK], "NONE"))
         return true;
@@ -160,7 +195,8 @@ static bool inspect(struct container *c)
     is_script = streq(fields.items[FIELD_CHECK], "CMD-SHELL");
     first = FIELD_CHECK + (is_script || streq(fields.items[FIELD_CHECK], "CMD"));
     words = (struct strlist){.items = fields.items + first, .count = fields.count - first};
-    strlist_add_split(&c->check, "podman --events-backend=none exec --", ' ');
+    strlist_copy(&c->check, &c->podman);
+    strlist_add_split(&c->check, "--events-backend=none exec --", ' ');
     strlist_add(&c->check, c->id);
     if (is_script) {
         strlist_add_split(&c->check, "/bin/sh -c", ' ');
@@ -293,7 +329,7 @@ static bool passes(const struct container *c)
 /* Podman counts this check, and writes its output to the journal. */
 static bool passes_on_record(struct container *c)
 {
-    c->has_failed = !run(ARGUMENTS("podman", "healthcheck", "run", "--", c->id), '\0', NULL);
+    c->has_failed = !run_podman(c, ARGUMENTS("healthcheck", "run"), '\0', NULL);
     c->has_passed = c->has_passed || !c->has_failed;
     c->due_ms = c->times.interval_ms > 0 ? now_ms() + c->times.interval_ms : UINT64_MAX;
     return !c->has_failed;
@@ -342,7 +378,7 @@ static void check_start(const char *unit, struct container *c)
         /* systemd skips ExecStop= for a unit that is starting, and with it the container's signal and time.
          */
         if (!is_running(unit, &(uint64_t){0})) {
-            run(ARGUMENTS("podman", "stop", "--ignore", "--", c->id), '\0', NULL);
+            run_podman(c, ARGUMENTS("stop", "--ignore"), '\0', NULL);
             return;
         }
         if (may_check)
@@ -354,8 +390,7 @@ static bool is_unhealthy(const struct container *c)
 {
     _cleanup_(strlist_done) struct strlist lines = {0};
 
-    run(ARGUMENTS("podman", "container", "inspect", "--format={{.State.Health.Status}}", "--", c->id), '\n',
-        &lines);
+    run_podman(c, ARGUMENTS("container", "inspect", "--format={{.State.Health.Status}}"), '\n', &lines);
     return strlist_has(&lines, "unhealthy");
 }
 
@@ -365,7 +400,7 @@ static void check_run(struct container *c, const char *action)
         const bool may_act = c->has_passed && !streq(action, START_CHECKS_NO_ACTION);
 
         if (!passes_on_record(c) && may_act && is_unhealthy(c))
-            run(ARGUMENTS("podman", (char *)action, "--", c->id), '\0', NULL);
+            run_podman(c, ARGUMENTS((char *)action), '\0', NULL);
     }
 }
 

@@ -328,3 +328,14 @@ def test_a_failure_during_a_reload_of_systemd_is_no_success(cluster: Cluster) ->
                          "GlobalArgs=--runtime=/usr/local/bin/late-crun", "[Service]", "RemainAfterExit=yes")
     done = cluster.ctl(host, "apply", path, check=False, timeout=120)
     assert done.returncode == 1 and "The container has exited with status 3" in done.stderr, done
+
+
+@lab_test(tier="long", hosts=1, deadline_s=300)
+def test_a_container_in_another_storage_is_checked(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    image = give_podman(cluster).push("plain:1", Image("plain"))
+    path = write_quadlet(host, "web.container", f"Image={image}", f"HealthCmd={ANSWERS}", "Notify=healthy",
+                         "GlobalArgs=--root=/var/lib/containers/other --runroot=/run/containers/other")
+    cluster.ctl(host, "apply", "--deadline=60s", path, timeout=120)
+    assert podman(host, "ps", "-q") == ""
+    assert "(healthy)" in podman(host, "--root=/var/lib/containers/other", "--runroot=/run/containers/other", "ps")
