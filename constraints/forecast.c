@@ -43,6 +43,8 @@ struct plan_unit forecast_facts(const struct forecast_unit *change, const struct
     if (change->rechecks && now != NULL &&
         change->desired == UNIT_STATE_LAUNCHED) /* Others have no rollout. */
         unit.recheck = plan_recheck_for(now->requirements, change->requirements);
+    if (change->is_in_haste)
+        unit.recheck = plan_recheck_in_haste(unit.recheck);
     if (change->requirements->global)
         unit.target = NULL;
     if (change->leaves_home)

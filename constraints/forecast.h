@@ -9,6 +9,7 @@ struct forecast_unit {
     struct requirements *requirements; /* NULL: the unit is destroyed. */
     enum unit_state desired;
     bool rechecks;    /* With stricter rules, the unit must fit its machine again, as in a rollout. */
+    bool is_in_haste; /* With 'rechecks': see plan_recheck_in_haste(). */
     bool leaves_home; /* No data binds the unit to a machine any more. */
 };
 

@@ -13,6 +13,13 @@ struct plan_recheck {
 
 struct plan_recheck plan_recheck_for(const struct requirements *before, const struct requirements *after);
 
+/* What is left of it for a rollback, or an update of all units at once. No rule may hold those up, but
+ * without its devices a unit cannot start. */
+static inline struct plan_recheck plan_recheck_in_haste(struct plan_recheck recheck)
+{
+    return (struct plan_recheck){.devices = recheck.devices};
+}
+
 static inline bool plan_rechecks(struct plan_recheck recheck)
 {
     return recheck.room || recheck.rules || recheck.devices || recheck.ports_before != NULL;

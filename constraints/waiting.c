@@ -383,7 +383,7 @@ static void make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     add_number(key, r->quadlet != NULL && r->quadlet->may_create_devices);
     add_number(key, quadlet_devices(r->quadlet)->count);
     for (size_t i = 0; i < quadlet_devices(r->quadlet)->count; i++)
-        add_text(key, r->quadlet->devices.items[i]);
+        add_text(key, quadlet_devices(r->quadlet)->items[i]);
     add_patterns(key, &unit->ties->conflicts);
     add_patterns(key, &unit->ties->conflicted_by);
     add_number(key, service_taken_count(&r->service));

@@ -115,14 +115,42 @@ static int read_moves(struct ctl *ctl, const char *resource, json_t **ret)
     return r < 0 ? ctl_fail(&err, r, "Error retrieving the old copies of moves") : CTL_EXIT_DONE;
 }
 
+/* "/PROJECT/NAME" of a Compose file's preview; NULL: the application is none. */
+static const char *preview_suffix(const json_t *application)
+{
+    const char *suffix = compose_suffix_of(ctl_api_text(application, "directory"));
+
+    return suffix != NULL && strchr(suffix + 1, '/') != NULL ? suffix : NULL;
+}
+
+/* No unit names the credentials of a pruned service any more. Those of a preview are
+ * NAME-PROJECT-SERVICE.VARIABLE. */
+static int add_unused_credentials(struct ctl *ctl, json_t *application, struct err *err)
+{
+    const char *suffix = preview_suffix(application), *name = strrchr(suffix, '/') + 1;
+    _cleanup_(freep) char *prefix = xasprintf("%s-%.*s-", name, (int)(name - suffix - 2), suffix + 1);
+    _cleanup_(json_decrefp) json_t *all = NULL;
+    json_t *listed = json_object_get(application, "credentials");
+    const int r = ctl_read_all(ctl, "credentials", "credentials", false, &all, err);
+
+    JSON_FOREACH (credential, all) {
+        const char *full = ctl_api_text(credential, "name");
+        const bool is_of_service = str_has_prefix(full, prefix) && strchr(full + strlen(prefix), '.') != NULL;
+
+        if (is_of_service && streq(ctl_api_text(credential, "state"), "set") &&
+            ctl_api_count(credential, "unitCount") == 0 && ctl_api_find(listed, "name", full) == NULL)
+            json_array_append_new(listed, json_pack("{s:s}", "name", full));
+    }
+    return r;
+}
+
 /* ---- the plan ---- */
 
 static void plan_application(struct ctl *ctl, const json_t *application, const json_t *moves)
 {
     const char *verb = ctl->options.dry_run ? "Would" : "Will", *unit;
     const json_t *list = json_object_get(application, "data");
-    const char *suffix = compose_suffix_of(ctl_api_text(application, "directory"));
-    const bool is_preview = suffix != NULL && strchr(suffix + 1, '/') != NULL;
+    const bool is_preview = preview_suffix(application) != NULL;
     json_t *value;
 
     json_object_foreach (json_object_get(application, "units"), unit, value)
@@ -171,8 +199,15 @@ int purge_plan(struct ctl *ctl, const struct strlist *args)
         return ctl_error("--purge needs a leader, which knows who else uses the data");
     if (read_moves(ctl, "moves?mirrors=yes", &moves) != CTL_EXIT_DONE)
         return CTL_EXIT_FAILED;
-    json_object_foreach (ctl->applications, arg, application)
+    json_object_foreach (ctl->applications, arg, application) {
+        struct err err = {0};
+        const int r =
+            preview_suffix(application) != NULL ? add_unused_credentials(ctl, application, &err) : 0;
+
+        if (r < 0)
+            return ctl_fail(&err, r, "Error retrieving the credentials");
         plan_application(ctl, application, moves);
+    }
     if (ctl->options.dry_run || terminal_has_person())
         applications_report_remains(ctl, ctl->options.dry_run ? "Would keep" : "Will keep");
     fflush(stdout);

@@ -305,7 +305,7 @@ void compose_credentials_tidy(struct compose *c)
 
             if (name_map_get(&p->credentials, name) != NULL)
                 continue;
-            /* "destroy --purge" finds only the credentials that a unit names. */
+            /* A service that returns to a preview may have other values. */
             if (p->preview != NULL && ctl_api_call(c->ctl->api, "DELETE", path, NULL, 0, NULL, NULL) == 0)
                 print_line("Credential %s is removed", name);
             else

@@ -169,7 +169,13 @@ static struct source read_source(struct draft *d, struct node *item)
 
 static void refuse_missing(struct draft *d, const struct source *source)
 {
-    if (d->stored != NULL && private_variables_path(d->stored) == NULL && d->project->has_private_files)
+    if (d->private.is_unknown)
+        draft_note(
+            d, NOTE_BLOCKER, source->at,
+            "env_file %s has no values here, and only an operator can read those of the cluster: use an "
+            "operator's certificate",
+            source->path);
+    else if (d->stored != NULL && private_variables_path(d->stored) == NULL && d->project->has_private_files)
         draft_note(
             d, NOTE_BLOCKER, source->at,
             "env_file %s does not exist, and the cluster does not know which values are from it: create "
@@ -185,7 +191,7 @@ static void complete_source(struct draft *d, const struct source *source)
 {
     struct project *p = d->project;
     const int restored = source->has_variables ? -1 : restore_file(d, plain_path(p, source->path));
-    const bool is_given = source->exists || restored >= 0;
+    const bool is_given = d->private.is_unknown ? source->has_variables : source->exists || restored >= 0;
 
     if (restored > 0)
         remark(p,

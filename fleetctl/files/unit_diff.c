@@ -113,13 +113,14 @@ static void mask_private(struct unit_file *file, const char *other_text)
     for (struct unit_option *option = file->options; option < file->options + file->count; option++) {
         const char *assignment = option->value + (option->value[0] == '"');
         const size_t size = strcspn(assignment, "=");
-        _cleanup_(freep) char *old = NULL;
+        char *masked;
 
         if (!streq(option->section, "Container") || !streq(option->name, "Environment") ||
             has_variable(other, assignment, size))
             continue;
-        old = option->value;
-        option->value = xasprintf("%.*s=***", (int)size, assignment);
+        masked = xasprintf("%.*s=***", (int)size, assignment);
+        free(option->value);
+        option->value = masked;
     }
 }
 

@@ -80,6 +80,19 @@ def deletions(b: Bench) -> list[object]:
     return [entry[3] or entry[1] for entry in b.fake.log if entry[0] == "DELETE" or entry[1].startswith("/clean")]
 
 
+def test_purge_of_a_preview_finds_the_credentials_of_pruned_services(b: Bench) -> None:
+    staging(b)
+    b.fake.on("GET", "/applications", json={"applications": [
+        {"name": "staging", "id": "1234abcd", "directory": "/compose.yaml/shop/staging"}]})
+    b.fake.on("GET", "/credentials", json={"credentials": [
+        {"name": name, "state": "set", "unitCount": count} for name, count in (
+            ("staging-shop-job.KEY", 0), ("staging-shop-admin-web.KEY", 1), ("shop-job.KEY", 0), ("staging-shop-key", 0))]})
+    for _ in range(2):
+        b.fake.rules.insert(0, b.fake.rules.pop())
+    said = b.expect(["destroy", "--purge", "--dry-run", "staging/"], 0, ["Would delete the credential staging-shop-job.KEY"], "")[1]
+    assert said.count("Would delete the credential") == 2, said
+
+
 def test_purge_deletes_only_what_no_other_application_uses(b: Bench) -> None:
     staging(b)
     b.expect(["destroy", "--purge", "web"], 2, "", ["--purge takes only applications"])

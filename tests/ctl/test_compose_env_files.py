@@ -197,6 +197,8 @@ def test_env_file_is_not_compared_for_a_viewer(b: Bench) -> None:
     shop = Applied(b)
     [path] = [path for path, it in shop.responses.items() if base64.b64decode(it.get("data", "")).startswith(b"# Only root")]
     assert shop.run(FILES, words="verify", forbidden=path) == 0 and "only an operator can read" in shop.said, shop.said
+    for files in ({"defaults.env": FILES["defaults.env"]}, FILES | {".env": ""}):
+        assert shop.run(files, words="diff", forbidden=path) != 0 and "use an operator's certificate" in shop.said, shop.said
 
 
 def test_env_file_values_that_a_copy_shares_are_named(b: Bench) -> None:

@@ -48,6 +48,22 @@ http.server.HTTPServer(("", 9000), Handler).serve_forever()
 PERIOD_S = 30
 
 
+@lab_test(tier="long", hosts=2, deadline_s=600)
+def test_a_replica_without_a_declared_port_gets_clients_when_it_listens(cluster: Cluster) -> None:
+    image = with_addresses(cluster).push("web:1", Image("api"))
+    asks = "trap exit TERM; until wget -qO- api:8080; do sleep 1; done;" \
+           "while :; do wget -qO- api:8080 || echo lost; sleep 0.1; done"
+    project = Project(cluster, "shop", {
+        "api": {"image": image, "command": ["sh", "-c", "sleep 3; exec serve"]},
+        "client": {"image": image, "command": ["sh", "-c", asks], "x-fleet": {"UpdateWatchSec": "100ms"}}})
+    project.run(APPLY)
+    for count in (2, 3):
+        project.file["services"]["api"]["scale"] = count
+        project.run(APPLY)
+    log = project.run("sleep 4; fleetctl journal -n 5000 shop-client")
+    assert log.count(": api\n") > 50 and "lost" not in log, log
+
+
 @lab_test(tier="long", hosts=2, deadline_s=900)
 def test_changing_replicas_loses_no_request(cluster: Cluster) -> None:
     """web shares its volume with a sticky worker, and files has one of its own."""

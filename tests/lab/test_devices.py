@@ -75,6 +75,20 @@ def test_a_unit_goes_and_fails_over_to_its_devices(cluster: Cluster) -> None:
     ctl(cluster, "apply", write_quadlet(bare, "late.container", image, "AddDevice=/dev/other", *FAST))
     assert hosts_of(cluster, "late") == [second]
 
+    # A rollback returns to its device, by a command and by itself.
+    ctl(cluster, "rollback", "late")
+    assert hosts_of(cluster, "late") == [bare]
+    ctl(cluster, "apply", write_quadlet(bare, "late.container", image, "AddDevice=/dev/other", "Exec=false", *FAST,
+                                        "UpdateWatchSec=5s", "UpdateOnFailure=rollback"), status=1)
+    wait_until(lambda: hosts_of(cluster, "late") == [bare], 60, "the automatic rollback")
+
+    # A driver leaves its directory without a device.
+    for host in cluster.hosts:
+        host.run(["mkdir", "/dev/cards"])
+    plug_in(second, "/dev/cards/0")
+    ctl(cluster, "apply", write_quadlet(bare, "card.container", image, "AddDevice=/dev/cards", *FAST))
+    assert ctl(cluster, "explain", "card").count("the machine lacks the device /dev/cards") == 2
+
     pids = [first.main_pid(f"{unit}.service") for unit in ("stick", "each")]
     first.run(["rm", STICK])
     wait_until(lambda: ctl(cluster, "status", status=None), 90, "the problem", accept=lambda text: f"{STICK} is gone" in text)

@@ -165,7 +165,7 @@ def test_a_moved_service_tries_the_next_machine(cluster: Cluster) -> None:
         assert cluster.wait_active(name) == [able] and lacking.show(name, "ActiveState") in ("inactive", "")
         explained = cluster.ctl(first, "explain", name).stdout
         print(explained)
-        assert re.search(f"could not run on {lacking.name}: .*(203|No such file)", explained), explained
+        assert re.search(f"could not run on {lacking.name}: .*(program is missing|No such file)", explained), explained
 
 
 @lab_test(tier="long", hosts=4, spare=1, deadline_s=600)

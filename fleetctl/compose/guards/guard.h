@@ -52,6 +52,7 @@ const char *guard_place_of(struct guard *g, const struct quadlet_mount *mount);
 void guard_claims(struct guard *g);
 void guard_twins(struct guard *g);
 void guard_orphans(struct guard *g);
+void guard_schedules(struct guard *g);
 void guard_preview_ports(struct guard *g);
 
 /* ports.c: whether the proxies have a service's port. */

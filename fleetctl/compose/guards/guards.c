@@ -16,6 +16,7 @@ static const struct {
     {"claims", GUARDS_OF_UNITS, guard_claims},
     {"twins", GUARDS_OF_UNITS, guard_twins},
     {"orphans", GUARDS_OF_UNITS, guard_orphans},
+    {"schedules", GUARDS_OF_UNITS, guard_schedules},
     {"inputs", GUARDS_OF_UNITS, guard_inputs},
     {"protections", GUARDS_OF_UNITS, guard_protections},
     {"mounts", GUARDS_OF_UNITS, guard_mounts},

@@ -4,6 +4,7 @@
 #include <config.h>
 
 #include "fleetctl/compose/guards/guard.h"
+#include "fleetctl/quadlet/compose_record.h"
 
 void guard_claims(struct guard *g)
 {
@@ -65,4 +66,16 @@ void guard_preview_ports(struct guard *g)
     NAME_MAP_FOREACH (struct compose_unit, new, &g->edit->after)
         if (!new->is_kept &&new->original != NULL &&new->original->rules->quadlet != NULL)
             check_ports(g, new, new->original->rules->quadlet);
+}
+
+/* Without its key, a job is a service like any other. */
+void guard_schedules(struct guard *g)
+{
+    NAME_MAP_FOREACH (struct compose_unit, old, &g->edit->before)
+        if (edit_changes(old) && record_has(old->file, RECORD_SCHEDULED, "yes") &&
+            !record_has(old->successor->file, RECORD_SCHEDULED, "yes"))
+            guard_add(g, (struct finding){.severity = SEVERITY_WARNING,
+                                          .unit = old->successor->name,
+                                          .what = "it loses its schedule, so it starts now",
+                                          .remedy = "to end the job, remove the service instead"});
 }

@@ -16,10 +16,13 @@
 
 #define AGAIN_MS 2000u
 
-/* $0 is a static program, and the arguments are the names. */
+/* $0 is a static program, and the arguments are the names. An empty directory is no device. */
 static const char script[] =
     "for name; do "
-    "if [ -z \"${name##/*}\" ]; then [ ! -e \"$name\" ] || echo \"has $name\"; continue; fi; "
+    "if [ -z \"${name##/*}\" ]; then "
+    "[ -z \"$(find -H \"$name\" ! -type d -print -quit 2>/dev/null)\" ] || [ ! -e \"$name\" ] || echo \"has "
+    "$name\"; "
+    "continue; fi; "
     "root=$(mktemp -d /run/fleet-device-XXXXXX) || exit; "
     "if said=$(timeout 60 " PODMAN_PROGRAM " --events-backend=none run --rm --network=none --log-driver=none "
     "--security-opt=label=disable \"--volume=$0:/trial:ro\" \"--device=$name\" --rootfs \"$root\" "

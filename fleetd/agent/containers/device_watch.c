@@ -131,14 +131,25 @@ void agent_watch_devices(struct agent *agent, const Fleet__DeviceNames *message)
 
 /* ---- the checks ---- */
 
-static bool is_in_use(const struct agent *agent, const char *name)
+static bool is_active(const struct local_unit *unit)
+{
+    return unit->state.active == ACTIVE_STATE_ACTIVE;
+}
+
+static bool is_failing(const struct local_unit *unit)
+{
+    return unit->state.active == ACTIVE_STATE_FAILED || sub_state_is_auto_restart(unit->state.sub);
+}
+
+/* Whether a unit with the device is in that state. */
+static bool has_user(const struct agent *agent, const char *name,
+                     bool (*is_in_state)(const struct local_unit *unit))
 {
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         const bool may_have_devices =
             revision_contains(unit->written, "--device") || revision_contains(unit->written, "--gpus");
 
-        if (unit->state.active == ACTIVE_STATE_ACTIVE && may_have_devices &&
-            revision_file(unit->written) != NULL &&
+        if (is_in_state(unit) && may_have_devices && revision_file(unit->written) != NULL &&
             devices_service_has(revision_file(unit->written), unit->name, name))
             return true;
     }
@@ -160,7 +171,7 @@ static void take_result(struct agent *agent, const char *output)
             device->state = STATE_PRESENT;
             device->retries = RETRIES;
         } else {
-            device->state = is_in_use(agent, name) ? STATE_GONE : STATE_ABSENT;
+            device->state = has_user(agent, name, is_active) ? STATE_GONE : STATE_ABSENT;
             device->retries -= device->retries > 0;
         }
     }
@@ -184,9 +195,11 @@ static uint64_t cdi_stamp(void)
     return stamp;
 }
 
-static bool is_in_doubt(const struct device *device)
+static bool is_in_doubt(const struct agent *agent, const struct device *device)
 {
-    return device->state == STATE_ABSENT ? device->retries > 0 : device->state != STATE_PRESENT;
+    if (device->state == STATE_PRESENT)
+        return has_user(agent, name_map_name(device), is_failing);
+    return device->state != STATE_ABSENT || device->retries > 0;
 }
 
 static void begin_round(struct agent *agent, uint64_t now_ms)
@@ -196,8 +209,8 @@ static void begin_round(struct agent *agent, uint64_t now_ms)
     const bool with_cdi = stamp != watch->cdi_stamp || now_ms >= watch->cdi_ms;
 
     NAME_MAP_FOREACH (struct device, device, &watch->devices)
-        device->is_due =
-            device->is_due || with_cdi || is_in_doubt(device) || device_name_is_path(name_map_name(device));
+        device->is_due = device->is_due || with_cdi || is_in_doubt(agent, device) ||
+                         device_name_is_path(name_map_name(device));
     watch->round_ms = now_ms + ROUND_MS;
     watch->cdi_stamp = stamp;
     if (with_cdi)

@@ -3,6 +3,8 @@
 
 #include "fleetd/agent/health/inspection.h"
 
+#include <errno.h>
+#include <signal.h>
 #include <systemd/sd-login.h>
 
 #include "base/alloc.h"
@@ -57,6 +59,7 @@ void inspection_init(struct inspection *inspection, const char *unit, struct rev
         return;
     inspection->is_container = container_is_unit(written);
     inspection_init_ports(inspection, unit, file, &r->service, &dynamic);
+    inspection->awaits_listener = r->service.all_ports && r->service.port_count == 0;
     inspection->optional = r->service.optional_count > 0 ? ~port_set_vital(r) : 0;
     /* PAM moves the checker out of the unit's control group. */
     inspection->has_checker =
@@ -136,11 +139,48 @@ static void find_checkers(struct inspection_round *round)
     }
 }
 
+/* Quadlet keeps a container's processes below its unit's control group. */
+static void find_payloads(struct inspection_round *round)
+{
+    _cleanup_(closedirp) DIR *proc = opendir("/proc");
+
+    DIRECTORY_FOREACH (entry, proc) {
+        const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        _cleanup_(freep) char *group = NULL, *unit = NULL;
+        struct inspection *inspection = NULL;
+
+        if (pid > 0 && sd_pid_get_cgroup(pid, &group) >= 0 && strstr(group, "/libpod-payload-") != NULL &&
+            sd_pid_get_unit(pid, &unit) >= 0)
+            inspection = name_map_get(&round->units, unit);
+        if (inspection != NULL && inspection->payload == 0)
+            inspection->payload = pid;
+    }
+}
+
+/* A container whose processes cannot be found counts as listening. */
+static void probe_gates(struct inspection_round *round)
+{
+    bool has_searched = false;
+
+    NAME_MAP_FOREACH (struct inspection, inspection, &round->units) {
+        if (!inspection->awaits_listener)
+            continue;
+        if (inspection->payload != 0 && kill(inspection->payload, 0) < 0 && errno == ESRCH)
+            inspection->payload = 0;
+        if (inspection->payload == 0 && !has_searched) {
+            find_payloads(round);
+            has_searched = true;
+        }
+        inspection->awaits_listener = inspection->payload != 0 && !reach_any_tcp(inspection->payload);
+    }
+}
+
 void inspection_run(struct inspection_round *round)
 {
     _cleanup_(sd_journal_closep) sd_journal *journal = NULL;
     bool has_searched = false;
 
+    probe_gates(round);
     NAME_MAP_FOREACH (struct inspection, inspection, &round->units) {
         if (round->is_cancelled)
             return;

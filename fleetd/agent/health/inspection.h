@@ -22,6 +22,8 @@ struct inspection {
     size_t port_count;
     uint32_t optional; /* These ports have no fault until they have served. */
     bool is_container, is_translated, has_checker;
+    bool awaits_listener; /* It is reached only through its gate, and has not listened on any port yet. */
+    pid_t payload;        /* A process of that container; 0: it was not found. */
     uint64_t starting_us; /* Of a surge copy that is not active yet: when it began (CLOCK_MONOTONIC); or 0. */
     pid_t checker;        /* 0: it was not found. */
     uint64_t healthy_us;  /* When Podman was last known to have no complaint (CLOCK_MONOTONIC). */

@@ -154,3 +154,27 @@ const char *reach_udp(const char *address, unsigned port)
     }
     return fault;
 }
+
+bool reach_any_tcp(pid_t pid)
+{
+    static const char *const names[] = {"tcp", "tcp6"};
+    char line[512], bound_digits[33], state[3];
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        _cleanup_(freep) char *path = xasprintf("/proc/%d/net/%s", (int)pid, names[i]);
+        _cleanup_(fclosep) FILE *table = fopen(path, "re");
+
+        while (table != NULL && fgets(line, sizeof line, table) != NULL) {
+            struct in6_addr bound;
+
+            if (sscanf(line, "%*s %32[0-9A-F]:%*s %*s %2s", bound_digits, state) != 2)
+                continue;
+            if (strtoul(state, NULL, 16) != TCP_LISTEN) /* The kernel lists those first. */
+                break;
+            bound = address_of_table(bound_digits);
+            if (!is_loopback(&bound))
+                return true;
+        }
+    }
+    return false;
+}

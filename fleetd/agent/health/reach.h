@@ -4,6 +4,10 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/types.h>
+
+/* Whether anything listens on a TCP port in the network of this process, beyond localhost. Sends nothing. */
+bool reach_any_tcp(pid_t pid);
 
 /* These return what is wrong, as a static text. NULL: nothing, or that cannot be found out. */
 

@@ -74,7 +74,11 @@ static bool take_result(struct serving_unit *unit, const struct inspection *resu
 
     unit->due_ms = (now_ms / INTERVAL_MS + 1) * INTERVAL_MS; /* All steady units share a round. */
     /* A unit that serves none of its optional ports has no fault, but its clients prefer other instances. */
-    if (result->fault[0] == '\0' && (result->optional == 0 || result->serving != 0)) {
+    if (result->fault[0] == '\0' &&
+        result->awaits_listener) { /* It may never listen, so no rollout waits for it. */
+        unit->failing_ms = unit->failing_ms ?: now_ms;
+        unit->state = FLEET__SERVING__SERVING_NOT_YET;
+    } else if (result->fault[0] == '\0' && (result->optional == 0 || result->serving != 0)) {
         unit->failing_ms = 0;
         unit->state = FLEET__SERVING__SERVING_NO_FAULT;
     } else {
@@ -83,9 +87,9 @@ static bool take_result(struct serving_unit *unit, const struct inspection *resu
         if (now_ms - unit->failing_ms >= (result->is_regression ? STOPPED_MS : NOT_YET_MS))
             unit->state =
                 result->is_regression ? FLEET__SERVING__SERVING_STOPPED : FLEET__SERVING__SERVING_NOT_YET;
-        if (now_ms - unit->failing_ms < HURRY_MS)
-            unit->due_ms = now_ms + MIN(PAUSE_MIN_MS + (now_ms - unit->failing_ms) / 4, PAUSE_MAX_MS);
     }
+    if (unit->failing_ms != 0 && now_ms - unit->failing_ms < HURRY_MS)
+        unit->due_ms = now_ms + MIN(PAUSE_MIN_MS + (now_ms - unit->failing_ms) / 4, PAUSE_MAX_MS);
     unit->ports = result->serving | (unit->state == FLEET__SERVING__SERVING_STOPPED ? 0 : ports);
     unit->inspection = *result;
     return unit->state != before || unit->ports != ports ||

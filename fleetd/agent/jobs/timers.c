@@ -147,7 +147,9 @@ bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
     if (!options.has_calendar)
         return true;
     stamp_ms = options.persistent ? timer_stamp_read(agent->user, unit->name, unit->token) : 0;
-    last = timer_last_run(last_run(&unit->timer), stamp_ms != unit->timer.calendar_ms ? stamp_ms : 0, now);
+    if (stamp_ms == unit->timer.calendar_ms || stamp_ms == unit->timer.stamp_ms) /* No run has written it. */
+        stamp_ms = 0;
+    last = timer_last_run(last_run(&unit->timer), stamp_ms, now);
     start = timer_start_from(&last, now);
     start.stamp_ms = timer_stamp_for_calendar(start.stamp_ms, unit->timer.calendar_ms, now);
     if (unit->state.active == ACTIVE_STATE_ACTIVE && (start.hold_ms != 0 || unit->timer.ahead)) {

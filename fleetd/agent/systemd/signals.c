@@ -26,6 +26,7 @@
 #include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 
+#define EXIT_EXEC 203 /* Of systemd.exec(5). */
 #define UNIT_PATH "/org/freedesktop/systemd1/unit"
 
 /* On a message bus any process may send signals. */
@@ -402,7 +403,8 @@ static char *describe_exit(struct local_unit *unit, const struct service_changes
     if (streq(c->result, "timeout") && has_missed_readiness(unit))
         return xstrdup("no passed health check within TimeoutStartSec=");
     if (c->code == CLD_EXITED && (c->status != 0 || streq(c->result, "success")))
-        strbuf_addf(&text, "exit status %d", c->status);
+        strbuf_addf(&text, "exit status %d%s", c->status,
+                    c->status == EXIT_EXEC ? ", as if its program is missing" : "");
     else if ((c->code == CLD_KILLED || c->code == CLD_DUMPED) && sigabbrev_np(c->status) != NULL)
         strbuf_addf(&text, "signal %s", sigabbrev_np(c->status));
     if (text.size == 0 || !is_obvious(c->result))

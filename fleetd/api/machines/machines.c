@@ -13,6 +13,7 @@
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -296,11 +297,23 @@ static json_t *explanation_json(const struct api_request *request, const struct 
     return list;
 }
 
+/* 'status' may be NULL. The caller owns the text. */
+static char *explain_state(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const struct scheduler_status *status)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+    const char *reason = status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason;
+
+    if (status == NULL || !copy_is_relaunched(report))
+        return xstrdup(reason);
+    return xasprintf("%s; %s", reason, report->details->relaunch);
+}
+
 int api_explain_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
-    _cleanup_(freep) char *rollout = NULL;
+    _cleanup_(freep) char *reason = NULL, *rollout = NULL;
     const struct scheduler *scheduler = api_scheduler(request);
     json_t *json;
 
@@ -313,8 +326,8 @@ int api_explain_get(struct api_request *request, struct err *err)
     json = json_object();
     http_json_set_text(json, "name", unit->name);
     http_json_set_text(json, "target", unit->target);
-    http_json_set_text(json, "reason",
-                       status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
+    reason = explain_state(scheduler, unit, status);
+    http_json_set_text(json, "reason", reason);
     rollout = api_rollout_text(api_registry(request), scheduler, unit);
     http_json_set_text(json, "rollout", rollout);
     http_json_set_array(json, "machines", explanation_json(request, unit));

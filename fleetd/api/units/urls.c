@@ -18,6 +18,8 @@
 #include "raftstore/registry/sites.h"
 #include "units/port_set.h"
 
+#define NO_INSTANCE "the service has no active instance"
+
 /* Why the instance does not serve the URL's port; NULL: it does, or that is not known yet. */
 static const char *find_fault(const struct api_request *request, const struct published_url *url,
                               const Fleet__ServiceInstance *instance)
@@ -37,7 +39,7 @@ static void check_route(const struct api_request *request, const struct publishe
                         const char *service, const Fleet__ServiceRecord *record, struct delivery *route)
 {
     const struct registry *registry = api_registry(request);
-    const char *fault = "the service has no active instance";
+    const char *fault = NO_INSTANCE;
 
     if (route->state == DELIVERY_UNUSED)
         return;
@@ -58,6 +60,9 @@ static void check_service(const struct api_request *request, const struct regist
     _cleanup_(freep) char *service = service_name_of(unit->name) ?: xstrdup("");
     Fleet__ServiceRecord *record = scheduler_service(api_scheduler(request), service);
 
+    if (record->n_instances == 0 && unit->desired == UNIT_STATE_LOADED && ret->state != DELIVERY_UNUSED)
+        delivery_note(ret, DELIVERY_UNSERVED,
+                      xasprintf(NO_INSTANCE ", because it is stopped: fleetctl start %s", unit->name));
     check_route(request, url, service, record, ret);
     fleet__service_record__free_unpacked(record, NULL);
 }

@@ -255,7 +255,8 @@ static size_t add_changed(struct unit_changes *changes, struct unit_change *chan
         after = i > 0 && instances_are_alike(file, names.items[i])
                     ? forecast_add_alike(forecast, names.items[i], change_state(change, now))
                     : forecast_add(forecast, names.items[i], file, change_state(change, now));
-        after->rechecks = change->applies && !change->at_once && change->back_to == NULL;
+        after->rechecks = change->applies || change->back_to != NULL;
+        after->is_in_haste = change->at_once || change->back_to != NULL;
         after->leaves_home =
             now != NULL && registry_ends_binding(changes->registry, now, after->requirements);
     }

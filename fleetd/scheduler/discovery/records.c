@@ -104,7 +104,7 @@ static bool fails_probe(const struct registry_machine *machine, const struct sch
                         const struct registry_unit *unit)
 {
     return copy_has_stopped_serving(report) || copy_lacks_port(report, unit) ||
-           (machine->level >= FEATURE_LEVEL_SERVING && unit->requirements->service.port_count > 0 &&
+           (machine->level >= FEATURE_LEVEL_SERVING && service_is_offered(&unit->requirements->service) &&
             copy_unserved_ports(report, UINT32_MAX) == UINT32_MAX);
 }
 

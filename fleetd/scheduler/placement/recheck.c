@@ -28,16 +28,18 @@ struct plan_recheck scheduler_recheck(const struct scheduler *scheduler, const s
     const struct registry_unit *owner;
     const struct registry_revision *rollout;
     const struct registry_content *before;
+    struct plan_recheck recheck;
 
     if (host == NULL || host_is_assigned(host, instance->name, instance->generation))
         return (struct plan_recheck){0};
     owner = registry_history_owner(scheduler->registry, instance);
     rollout = registry_rollout(owner);
     /* An instance that was placed after its update was checked then. */
-    if (rollout == NULL || rollout->back || rollout->at_once || instance->content != rollout->content ||
-        instance->token == instance->generation)
+    if (rollout == NULL || instance->content != rollout->content || instance->token == instance->generation)
         return (struct plan_recheck){0};
     before = content_before(scheduler, host, owner, instance);
-    return before != NULL ? plan_recheck_for(registry_requirements(instance, before), instance->requirements)
-                          : (struct plan_recheck){0};
+    if (before == NULL)
+        return (struct plan_recheck){0};
+    recheck = plan_recheck_for(registry_requirements(instance, before), instance->requirements);
+    return rollout->back || rollout->at_once ? plan_recheck_in_haste(recheck) : recheck;
 }

@@ -58,8 +58,10 @@ static bool may_lose_machine(const struct registry *registry, const struct forec
 
     if (after->machine_of.count > 0 && registry_home_of(registry, unit) != NULL)
         return true;
-    if (change->rechecks)
+    if (change->rechecks && !change->is_in_haste)
         return plan_rechecks(plan_recheck_for(unit->requirements, after));
+    if (change->rechecks && plan_recheck_for(unit->requirements, after).devices)
+        return true;
     return after->has_machine_id ||
            after->machine_of.count + after->conflicts.count + after->metadata_count > 0;
 }

@@ -725,13 +725,14 @@ def program_is_missing(judge: Judge) -> None:
     """Another unit takes the place of a helper of the blog. The first host that the helper gets lacks its program."""
     home, lacking, able = judge.site.servers
     helper = "[Service]\nRestart=always\nExecStart=/run/year-program infinity\n[X-Fleet]\nUpdateWatchSec=2s\n"
-    other = f"[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID={home.machine_id}\nReplaces=blog-helper.service\n"
+    other = "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nReplaces=blog-helper.service\n"
     for host in (home, able):
         host.run(["ln", "-sf", "/bin/sleep", "/run/year-program"])
     judge.run(f"fleetctl cordon {lacking.name} {able.name}")
     with blog_with(judge, {"blog-helper.service": helper}):
         judge.site.write("evictor.service", other)
-        judge.run(f"fleetctl uncordon {lacking.name}; fleetctl start evictor.service")
+        judge.run("fleetctl start evictor.service")
+        judge.run(f"fleetctl uncordon {lacking.name}")
         has_failed = holds_within(RECOVER_S, lambda: lacking.show("blog-helper.service", "ActiveState") == "failed")
         judge.require(4, has_failed, f"the helper has not gone to {lacking.name}")
         judge.run(f"fleetctl uncordon {able.name}")
