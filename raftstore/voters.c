@@ -359,6 +359,19 @@ static bool hand_over_as_stranger(const struct voters_view *view, struct voters_
     return hand_over(plan);
 }
 
+/* A removed leader is about to forget its data, so it must not shrink the majority around itself. */
+static bool takes_members_vote(const struct voters_view *view, const struct voters_plan *plan)
+{
+    for (size_t i = 0; i < view->count && plan->act == VOTERS_CHANGE && plan->role != SERVER_VOTER; i++) {
+        const struct candidate *candidate = &view->candidates[i];
+
+        if (candidate->voter && candidate->machine != NULL &&
+            candidate->machine->server_id == plan->server_id)
+            return true;
+    }
+    return false;
+}
+
 void voters_plan(const struct voters_facts *facts, struct voters_plan *ret)
 {
     struct voters_view view;
@@ -375,6 +388,8 @@ void voters_plan(const struct voters_facts *facts, struct voters_plan *ret)
         !remove_moved(&view, ret) && !hand_over_to_move(&view, ret) && !waits_for_leader(&view, ret) &&
         !voter_step(&view, ret) && !add_standby(&view, ret))
         remove_standby(&view, ret);
+    if (!voters_has_machine(facts, facts->self) && takes_members_vote(&view, ret))
+        *ret = (struct voters_plan){.act = VOTERS_NOTHING};
     voters_explain(&view, ret);
     voters_view_done(&view);
 }

@@ -1221,6 +1221,18 @@ static void test_a_removed_leader_hands_over(void **state)
     becomes(&f, 3, 1, SERVER_REMOVED);
 }
 
+/* The others have no session with it yet. With two voters left, its end would be that of the cluster. */
+static void test_a_removed_leader_takes_no_vote(void **state)
+{
+    struct fleet f = {.count = 3,
+                      .life = {LIFE_LEFT, LIFE_SILENT, LIFE_SILENT},
+                      .part = {PART_VOTER, PART_VOTER, PART_VOTER}};
+    struct voters_plan step;
+
+    plan(&f, 3, &step);
+    assert_int_equal(step.act, VOTERS_NOTHING);
+}
+
 /* None of the voters is to keep its vote, and the removed one leads. Another host can still come in. */
 static void test_a_removed_leader_among_leavers(void **state)
 {
@@ -1300,6 +1312,7 @@ int main(void)
         cmocka_unit_test(test_an_untrusted_host_gets_no_copy),
         cmocka_unit_test(test_a_removed_machine_keeps_a_vote_that_is_needed),
         cmocka_unit_test(test_a_removed_leader_hands_over),
+        cmocka_unit_test(test_a_removed_leader_takes_no_vote),
         cmocka_unit_test(test_a_removed_leader_among_leavers),
         cmocka_unit_test(test_wishes_that_are_refused),
     };
