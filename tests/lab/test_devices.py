@@ -76,11 +76,13 @@ def test_a_unit_goes_and_fails_over_to_its_devices(cluster: Cluster) -> None:
     assert hosts_of(cluster, "late") == [second]
 
     # A rollback returns to its device, by a command and by itself.
-    ctl(cluster, "rollback", "late")
+    ctl(cluster, "apply", write_quadlet(bare, "late.container", image, "AddDevice=/dev/late", "Label=a=b", *FAST))
     assert hosts_of(cluster, "late") == [bare]
-    ctl(cluster, "apply", write_quadlet(bare, "late.container", image, "AddDevice=/dev/other", "Exec=false", *FAST,
+    ctl(cluster, "rollback", "late")
+    assert hosts_of(cluster, "late") == [second]
+    ctl(cluster, "apply", write_quadlet(bare, "late.container", image, "AddDevice=/dev/late", "Exec=false", *FAST,
                                         "UpdateWatchSec=5s", "UpdateOnFailure=rollback"), status=1)
-    wait_until(lambda: hosts_of(cluster, "late") == [bare], 60, "the automatic rollback")
+    wait_until(lambda: hosts_of(cluster, "late") == [second], 60, "the automatic rollback")
 
     # A driver leaves its directory without a device.
     for host in cluster.hosts:
