@@ -108,6 +108,7 @@ def test_a_tcp_port_on_every_entry_host(lab: Lab) -> None:
     assert [ports.says(one, 2000, client) for client in (two, one)] == ["hello\n", ""]
 
     one.write(f"{PUBLISH}/conf.d/backend-other.cfg", "default-server send-proxy\n")
+    one.write(f"{PUBLISH}/conf.d/tcp-2001.cfg", "retries 100\ntimeout connect 5s\n")  # That must not delay a probe.
     ports.ctl("apply", PUBLISH)
     assert ports.says(one, 2000).startswith(f"PROXY TCP4 {two.ip} ")
 
