@@ -332,7 +332,7 @@ def rename_in_compose(judge: Judge, name: str) -> None:
     """The one would hide the data, and the other would double its writer."""
     path = "notes/compose.yaml"
     text = (judge.site.files / path).read_text()
-    judge.site.write(path, text.replace(name, "renamed"))
+    judge.site.write(path, re.sub(rf"{name}(?!\.env)", "renamed", text))
     command = judge.run(f"FLEETCTL_BUILDER=podman fleetctl apply {path}", may_fail=True)
     judge.require(2, command.status == 1 and ("--prune" if name == "web" else "--force") in command.output,
                   f"renaming {name} is not refused with a remedy")
