@@ -223,7 +223,8 @@ def test_check_host_and_a_container_behind_ufw(cluster: Cluster) -> None:
     assert findings(vm).keys() <= {"clock"}, vm.run(["fleetctl", "check-host"], check=False).stdout
     try:
         vm.run(["ufw", "--force", "enable"])
-        assert unfit() == {"cluster-port", "firewall", "announced-ports", "dynamic-ports", "forwarding"}
+        assert unfit() == {"cluster-port", "firewall", "announced-ports", "dynamic-ports", "forwarding"}, \
+            vm.run(["fleetctl", "check-host"], check=False).stdout
         assert not page(leader, f"{vm.ip}:8080")
         vm.run(["sh", "-ec", *network_examples("ufw")], timeout=60)
         assert not unfit() and page(leader, f"{vm.ip}:8080") == "hello"
