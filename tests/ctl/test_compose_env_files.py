@@ -108,7 +108,8 @@ def test_env_file_gaps_keep_the_clusters_values(b: Bench) -> None:
         ({".env": FILES[".env"]}, ["values of defaults.env"]),
         (public | {".env": re.sub("=.*", "=", FILES[".env"])}, ["values of MODE, HOOK, STORE, which are empty or incomplete here",
                                                                 "shop-web.DATABASE_URL keeps", "shop-web.SECRET_KEY keeps"]),
-        (public | {".env": FILES[".env"].replace(HOOK, "HOOK=${NOT_SET}\n")}, ["value of HOOK, which is empty or incomplete here"])]
+        (public | {".env": FILES[".env"].replace(HOOK, "HOOK=${NOT_SET}\n")},
+         ["value of HOOK, which is empty or incomplete here"])]
     for files, parts in cases:
         assert shop.run(files) == 0 and shop.sent() == shop.unit and len(changes(b)) == 1, (files, shop.said)
         assert all(part in shop.said for part in parts) and ("keeps" in shop.said) == bool(parts), (files, shop.said)
