@@ -84,8 +84,10 @@ def compare(cluster: Cluster, row: str, options: argparse.Namespace) -> bool:
     entry, other = cluster.hosts
     scheme, ports, script = ROWS[row]
     other.write("/root/wrk.lua", script)
-    rounds = [{name: rate(other, f"{scheme}://{entry.name}:{port}/", options.seconds) for name, port in ports.items()}
-              for _ in range(options.rounds)]
+    # Each closed connection keeps its port for a minute, and a host has about 28,000 of them.
+    seconds, count = (1, min(options.rounds, 3)) if row == "TCP-connect" else (options.seconds, options.rounds)
+    rounds = [{name: rate(other, f"{scheme}://{entry.name}:{port}/", seconds) for name, port in ports.items()}
+              for _ in range(count)]
     ratios = {name: [rates["published"] / rates[name] for rates in rounds] for name in ports}
     for name, own in ratios.items():
         print(f"{row}, {name}: {statistics.median(rates[name] for rates in rounds):.0f} requests a second; "
