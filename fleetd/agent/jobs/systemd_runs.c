@@ -351,16 +351,6 @@ static bool is_waiting_for_retry(const struct local_unit *unit)
            unit->state.sub == SUB_STATE_FAILED_BEFORE_AUTO_RESTART;
 }
 
-/* Whether the run is the result of the agent's restart for that generation, whose reply an earlier fleetd has
- * missed. The leader may have taken the generation back since, because the unit moves on. */
-static bool is_restart_for(const struct local_unit *unit, uint64_t generation)
-{
-    const struct agent_record *record = &unit->record;
-
-    return record->restarting == generation && generation > record->asked && !record->halfway &&
-           !streq(record->invocation, unit->watch->invocation);
-}
-
 /* Adds the success that fleet-job-done has noted. */
 static bool add_noted(struct agent *agent, const struct local_unit *unit)
 {
@@ -372,8 +362,7 @@ static bool add_noted(struct agent *agent, const struct local_unit *unit)
         return false;
     /* The note names the generation of the drop-in, which may be newer than the run. Then it is corrected:
      * the next fleetd would take the newer one for done. */
-    if (unit->watch->generation != 0 && run.generation != unit->watch->generation &&
-        !is_restart_for(unit, run.generation)) {
+    if (unit->watch->generation != 0 && run.generation != unit->watch->generation) {
         _cleanup_(freep) char *link =
             run_note_link(agent->runs.directory, run.unit, run.generation, run.hash);
 
