@@ -89,7 +89,8 @@ def test_purge_of_a_preview_finds_the_credentials_of_pruned_services(b: Bench) -
             ("staging-shop-job.KEY", 0), ("staging-shop-admin-web.KEY", 1), ("shop-job.KEY", 0), ("staging-shop-key", 0))]})
     for _ in range(2):
         b.fake.rules.insert(0, b.fake.rules.pop())
-    said = b.expect(["destroy", "--purge", "--dry-run", "staging/"], 0, ["Would delete the credential staging-shop-job.KEY"], "")[1]
+    said = b.expect(["destroy", "--purge", "--dry-run", "staging/"], 0,
+                    ["Would delete the credential staging-shop-job.KEY"], "")[1]
     assert said.count("Would delete the credential") == 2, said
 
 
