@@ -12,8 +12,8 @@ void env_files_read(struct draft *d);
 /* Whether an entry of the key "environment" takes its value from a variable of those files. */
 bool env_files_supply(const struct draft *d, const struct node *item, const char *name, const char *text);
 
-/* Gives each private variable that is empty, not set, or built from such a one the cluster's value, and says
- * so. */
+/* Restores the cluster's value of each private variable that is empty, unset, or built from a restored
+ * variable. A remark names these variables. */
 void env_files_fill_gaps(struct draft *d);
 
 /* Whether the stored unit has a private value for the variable. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which files of this computer a Compose file or a unit may make fleetctl read. It never gets the environment
- * of a process, which may have the key of a CI job. "diff --no-build" is for the branches of strangers, and
- * prints what it reads, so it is also confined to the files of their checkout.
+ * of a process, which may have the key of a CI job. "diff --no-build" is for untrusted branches, and its
+ * output shows the files that it reads. So that command may read only the files in the checkout.
  *
  * Like an overlay, the confinement holds for the whole process. */
 #pragma once

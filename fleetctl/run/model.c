@@ -11,7 +11,7 @@
 #include "fleetctl/quadlet/stored_names.h"
 #include "units/name.h"
 
-/* A unit with so many restarts is crashing, also in the moments in which its process runs. */
+/* An active unit is in a crash loop if it has CRASH_RESTARTS restarts, the last one within CRASH_AGE_S. */
 #define CRASH_RESTARTS 2
 #define CRASH_AGE_S    5
 

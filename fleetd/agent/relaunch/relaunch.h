@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Starts a launched service again that systemd's Restart= has left down (rules.h). It needs no leader.
  *
- *      up --down for a moment--> survey --no cause--> stays down, until somebody starts it
+ *      up --the service exits--> survey --no cause--> stays down until a user starts it
  *       ^                          | a cause
  *       |                          v
  *       '--start-- survey <---- pause, each twice as long --a stop on the host--> stays down
  *                    '--a requirement is away--^
  *
- * The pauses begin anew when the service has been active for RELAUNCH_STEADY_MS. */
+ * The backoff is reset when the service has been active for RELAUNCH_STEADY_MS. */
 #pragma once
 
 #include "fleetd/agent/state.h"

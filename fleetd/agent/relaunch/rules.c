@@ -55,7 +55,8 @@ static bool is_away(const struct related_unit *unit)
     return !active_state_is_active_or_reloading(unit->active);
 }
 
-/* A service outlives the crash of a unit in its Requires=. So a stop in that time is somebody's own. */
+/* systemd does not stop a service when a unit in its Requires= crashes. So if the service stops during such a
+ * crash, a user has stopped it. */
 static bool has_taken_down(const struct related_unit *unit, const struct relaunch_facts *facts)
 {
     const bool has_failed = is_failing(unit) || has_recovered(unit, unit->entered_us, facts->up_us);
