@@ -70,6 +70,22 @@ struct agent_record {
     struct agent_relaunch relaunch;
 };
 
+/* Whether the run with this InvocationID is from the restart for 'restarting', or later. */
+static inline bool agent_record_has_restarted(const struct agent_record *record, const char *invocation)
+{
+    /* A run that the agent did not start may have the older content. */
+    if (record->halfway && !record->start_sent)
+        return false;
+    return !streq(record->invocation, invocation);
+}
+
+/* The same for a launched unit whose record does not say yet that systemd has accepted that restart. */
+static inline bool agent_record_misses_restart(const struct agent_record *record, const char *invocation)
+{
+    return record->launched && record->restarting > record->asked &&
+           agent_record_has_restarted(record, invocation);
+}
+
 struct agent_records {
     char *path;
     char *boot_id; /* NULL: unknown. May be set after agent_records_open(). */

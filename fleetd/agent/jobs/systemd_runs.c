@@ -22,6 +22,7 @@
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/jobs/run_peak.h"
 #include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/jobs.h"
 
 /* ---- the unit's file ---- */
 
@@ -490,6 +491,7 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
         if (watch->invocation[0] != '\0')
             begin_next_run(agent, unit);
         snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
+        systemd_adopt_restart(agent, unit, invocation);
     }
     if (begin_ms == 0 && !watch->has_begun && unit->state.sub == SUB_STATE_EXITED)
         watch->has_ended = true; /* Before fleetd was started. */

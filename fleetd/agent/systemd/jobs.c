@@ -138,6 +138,24 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
                  &unit, 1);
 }
 
+static void adopt_restart(struct agent *agent, struct local_unit *unit)
+{
+    unit->job.generation = unit->record.restarting;
+    systemd_runs_continue(unit, unit->job.generation);
+    note_asked(agent, unit);
+}
+
+void systemd_adopt_restart(struct agent *agent, struct local_unit *unit, const char *invocation)
+{
+    const bool is_own =
+        unit->job.generation >= unit->record.restarting; /* Then the reply is still to come. */
+    /* After a restore or a further revision, the job's files are no longer those of that restart. */
+    const bool is_current = unit->dropin.job == unit->record.restarting;
+
+    if (!is_own && is_current && agent_record_misses_restart(&unit->record, invocation))
+        adopt_restart(agent, unit);
+}
+
 /* Receives the unit's present run, which the restart is to end. If the record says that this restart was
  * requested before, fleetd was stopped before it had the answer: another run now means that systemd had
  * accepted the request. If the run is still the same, the request is repeated, and systemd makes one
@@ -148,7 +166,6 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     struct local_unit *unit = call->units[0];
     struct agent_record *record = &unit->record;
     char invocation[AGENT_INVOCATION_SIZE] = "";
-    bool any_run;
 
     agent_unit_set_idle(agent, unit);
     if (error != NULL) {
@@ -158,12 +175,8 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     if (!agent_unit_restarts_now(unit))
         return; /* The desired state has changed. */
     systemd_read_invocation(m, invocation);
-    /* A run that the agent did not start may have the older content. */
-    any_run = record->halfway && !record->start_sent;
-    if (record->restarting == unit->generation && !any_run && !streq(record->invocation, invocation)) {
-        unit->job.generation = unit->generation;
-        systemd_runs_continue(unit, unit->generation);
-        note_asked(agent, unit);
+    if (record->restarting == unit->generation && agent_record_has_restarted(record, invocation)) {
+        adopt_restart(agent, unit);
         return;
     }
     record->restarting = unit->generation;

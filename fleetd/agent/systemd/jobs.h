@@ -7,3 +7,8 @@
 /* Starts the unit, or restarts it if a process of an older content may be running. */
 void systemd_start_unit(struct agent *agent, struct local_unit *unit);
 void systemd_stop_unit(struct agent *agent, struct local_unit *unit);
+
+/* The unit has this run now. If it is a job, and the run is from a restart whose reply an earlier fleetd has
+ * missed, the record gets that restart's generation. The leader may never assign it again, because the unit
+ * moves on. */
+void systemd_adopt_restart(struct agent *agent, struct local_unit *unit, const char *invocation);

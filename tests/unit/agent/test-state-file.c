@@ -168,6 +168,34 @@ static void test_another_boot(void **state)
     unlink(path);
 }
 
+/* fleetd was killed after it had requested the restart for generation 47, which was to end the run RUN. */
+static void test_a_restart_without_its_reply(void **state)
+{
+    static const struct {
+        const char *what, *run;
+        struct agent_record record;
+        bool is_missed;
+    } rows[] = {
+        {"another run has begun", "f", {.launched = true, .asked = 26, .restarting = 47}, true},
+        {"the earlier run goes on", RUN, {.launched = true, .asked = 26, .restarting = 47}, false},
+        {"the reply has come", "f", {.launched = true, .asked = 47, .restarting = 47}, false},
+        {"it was a stop", "f", {.asked = 26, .restarting = 47}, false},
+        {"only the stop was sent", "f", {.launched = true, .restarting = 47, .halfway = true}, false},
+        {"the start was sent",
+         "f",
+         {.launched = true, .restarting = 47, .halfway = true, .start_sent = true},
+         true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct agent_record record = rows[i].record;
+
+        strcpy(record.invocation, RUN);
+        if (agent_record_misses_restart(&record, rows[i].run) != rows[i].is_missed)
+            fail_msg("%s", rows[i].what);
+    }
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -175,6 +203,7 @@ int main(void)
         cmocka_unit_test(test_older_lines),
         cmocka_unit_test(test_damaged_lines),
         cmocka_unit_test(test_another_boot),
+        cmocka_unit_test(test_a_restart_without_its_reply),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
