@@ -109,7 +109,7 @@ paths:
             application: {type: string, description: "Its ID."}
             release: {$ref: Count, description: "Returns to the state after this release."}
             ifNewest: {$ref: Count, description: "Refuses the request unless this is the newest release."}
-            force: {type: boolean, description: "A unit may get other data."}
+            force: {type: boolean, description: "A unit may get other data, and one with the cause form may stay."}
             dryRun: {type: boolean}
             message: {type: string, description: "For the history."}
             source: {$ref: Source}

@@ -29,7 +29,7 @@ static bool has_record(const struct registry_content *content, const char *name)
     return unit_text_has_record(content->text, content->text_size, name);
 }
 
-static bool is_compose_service(const struct registry *registry, const struct registry_unit *unit)
+bool registry_is_compose_service(const struct registry *registry, const struct registry_unit *unit)
 {
     return registry_level(registry) >= FEATURE_LEVEL_SUCCESSORS && unit->set != 0 &&
            has_record(unit->content, RECORD_CHECKSUM);
@@ -40,12 +40,12 @@ static const struct registry_unit *other_form(const struct registry *registry,
                                               const struct registry_unit *unit)
 {
     _cleanup_(freep) char *name =
-        is_compose_service(registry, unit) ? successor_other_name(unit->name) : NULL;
+        registry_is_compose_service(registry, unit) ? successor_other_name(unit->name) : NULL;
     const struct registry_unit *other = name != NULL ? registry_unit(registry, name) : NULL;
 
     if (other == NULL || other->set != unit->set)
         return NULL;
-    return is_compose_service(registry, other) && other->revision_count > 0 ? other : NULL;
+    return registry_is_compose_service(registry, other) && other->revision_count > 0 ? other : NULL;
 }
 
 bool registry_succeeds(const struct registry *registry, const struct registry_unit *unit,
@@ -104,7 +104,7 @@ void registry_list_succeeded(const struct registry *registry, const struct regis
     const struct registry_unit *member;
     char key[REGISTRY_SET_KEY_SIZE];
 
-    if (!is_compose_service(registry, unit))
+    if (!registry_is_compose_service(registry, unit))
         return;
     registry_set_key(unit->set, key);
     REGISTRY_FOREACH (member, registry, INDEX_SET, key) {
@@ -173,7 +173,7 @@ enum misfit registry_find_misfit(const struct registry *registry, const struct r
 {
     const struct requirements *requirements;
 
-    if (!is_compose_service(registry, unit))
+    if (!registry_is_compose_service(registry, unit))
         return MISFIT_NONE;
     requirements = registry_requirements(unit, earlier);
     if (has_other_form(unit, requirements) || has_lost_peer(registry, requirements))

@@ -11,6 +11,8 @@
 /* "web@.service" for "web.service", and the reverse. NULL: the unit is neither. The caller owns the name. */
 char *successor_other_name(const char *unit);
 
+bool registry_is_compose_service(const struct registry *registry, const struct registry_unit *unit);
+
 /* Whether the unit is the newer form of the service 'other'. */
 bool registry_succeeds(const struct registry *registry, const struct registry_unit *unit,
                        const struct registry_unit *other);

@@ -109,7 +109,7 @@ def test_changing_replicas_loses_no_request(cluster: Cluster) -> None:
     scale(2, "web_1", "web_2", "files_1", "files_2")
     project.run("fleetctl diff compose.yaml && fleetctl history shop-web@", 0, "first")
     project.run("fleetctl rollback shop-web@", 1, "between one container and replicas")
-    assert "shop-web@.service stays, because" in project.attempt("fleetctl rollback shop/")[1]
+    project.run("fleetctl rollback shop/", 1, "cannot go back", "apply the earlier Compose file")
     assert "unknown" not in project.run("fleetctl list-releases shop/")
     replica = project.containers()["web_1"].id
     scale(3, "web_1", "web_2", "web_3", "files_1", "files_2", "files_3")

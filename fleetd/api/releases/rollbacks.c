@@ -299,6 +299,8 @@ static int propose(struct api_request *request, const struct release_list *list,
     r = fill_steps(request, undo, reason, &body, &warnings, err);
     if (r >= 0)
         r = api_rollback_check(request, &body, wish->force, &warnings, err);
+    if (r >= 0) /* It comes last: the force that it advises also allows other data. */
+        r = undo_check_whole(undo, wish->force, err);
     if (r < 0)
         return r;
     warn_of_waiting(request, names, &warnings);
@@ -334,8 +336,10 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     for (size_t i = 0; i < undo.count; i++)
         if (undo.units[i].fate == UNDO_GOES_BACK)
             strlist_add(&names, undo.units[i].name);
-    if (names.count == 0)
-        return answer_no_change(request, list, &undo);
+    if (names.count == 0) {
+        r = undo_check_whole(&undo, wish->force, err);
+        return r < 0 ? r : answer_no_change(request, list, &undo);
+    }
     if (!wish->dry_run && !api_rollback_take_turn(request, message, &names))
         return 0;
     return propose(request, list, &undo, &names, err);

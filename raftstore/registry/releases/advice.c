@@ -55,5 +55,7 @@ char *release_rollback_argument(const struct registry *registry, const struct re
     if (entry == NULL || newest->kind == RELEASE_UNDO ||
         undo_unit_of(registry, newest, entry).fate != UNDO_GOES_BACK)
         return xstrdup(unit->name);
+    if (registry_is_compose_service(registry, unit) && undo_has_misfit(registry, newest))
+        return xstrdup(unit->name);
     return release_application_argument(registry, newest);
 }

@@ -175,6 +175,14 @@ struct undo_unit undo_unit_of(const struct registry *registry, const struct regi
                   &(struct unit_past){release, entry, entry, is_addition(entry), is_succession(entry)}, true);
 }
 
+bool undo_has_misfit(const struct registry *registry, const struct registry_release *release)
+{
+    NAME_MAP_FOREACH (struct release_unit, entry, &release->units)
+        if (undo_unit_of(registry, release, entry).fate == UNDO_MISFIT)
+            return true;
+    return false;
+}
+
 /* ---- the application ---- */
 
 /* Sets the units of an undo that has its numbers. */
@@ -280,6 +288,22 @@ int undo_check(const struct registry *registry, const struct release_list *list,
                            "another release",
                            choice->previous, choice->name, undo->returns_to);
     }
+    return 0;
+}
+
+int undo_check_whole(const struct undo *undo, bool is_forced, struct err *err)
+{
+    const bool has_rest = undo_count(undo, UNDO_GOES_BACK) > 0;
+
+    if (is_forced && has_rest)
+        return 0;
+    for (const struct undo_unit *choice = undo->units; choice < undo->units + undo->count; choice++)
+        if (choice->fate == UNDO_MISFIT)
+            return err_set(err, -ESTALE,
+                           "unit %s cannot go back, because its earlier unit file is %s: apply the earlier "
+                           "Compose file instead%s",
+                           choice->name, misfit_text(choice->misfit),
+                           has_rest ? ", or use --force to roll back only the other units" : "");
     return 0;
 }
 

@@ -53,9 +53,16 @@ int undo_choose(const struct registry *registry, const struct release_list *list
 int undo_check(const struct registry *registry, const struct release_list *list, const struct undo *undo,
                struct err *err);
 
+/* Refuses a choice that leaves a service of another form on its newer file: -ESTALE. With 'is_forced', it
+ * does so only if no other unit goes back. */
+int undo_check_whole(const struct undo *undo, bool is_forced, struct err *err);
+
 /* What the rollback with this release has done, as far as the histories still tell. */
 void undo_recall(const struct registry *registry, const struct release_list *list,
                  const struct registry_release *rollback, struct undo *ret);
+
+/* Whether undo_check_whole() would refuse the rollback of this release. */
+bool undo_has_misfit(const struct registry *registry, const struct registry_release *release);
 
 /* What becomes of one unit if only this release is undone. */
 struct undo_unit undo_unit_of(const struct registry *registry, const struct registry_release *release,

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/releases/verdict.h"
 #include "tests/unit/support/api-world.h"
@@ -97,6 +98,14 @@ static enum undo_fate fate_of(const struct world *world, const char *name)
         if (streq(undo.units[i].name, name))
             return undo.units[i].fate;
     return UNDO_UNCHANGED;
+}
+
+static void roll_back(struct world *world, const char *name, bool force)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(stored(world, name)->set, id);
+    ask_json(world, "POST", V1 "/rollbacks", json_pack("{s:s, s:b}", "application", id, "force", force));
 }
 
 /* ---- replicas ---- */
@@ -238,6 +247,31 @@ static void test_a_service_gets_and_loses_its_schedule(void **state)
     assert_int_equal(fate_of(world, ONE), UNDO_MISFIT);
 }
 
+static void test_a_rollback_that_cannot_take_a_service_back_is_refused(void **state)
+{
+    _cleanup_(freep) char *advice = NULL;
+    struct world *world = *state;
+
+    run(world, ONE, SINGLE("", ""));
+    run(world, WORKER, FILE_OF("worker", "", ""));
+    apply(world, applied(ONE, SCHEDULED), applied(WORKER, FILE_OF("worker", "User=1\n", "")), NULL);
+    end_rollout(world, WORKER, true);
+    advice = release_rollback_argument(world->registry, stored(world, WORKER));
+    assert_string_equal(advice, WORKER);
+    roll_back(world, ONE, false);
+    assert_int_equal(world->status, 409);
+    assert_has(world, "--force to roll back only the other units");
+    assert_int_equal(stored(world, WORKER)->revision_count, 2);
+    roll_back(world, ONE, true);
+    assert_has(world, "\"cause\":\"form\"");
+    assert_int_equal(stored(world, WORKER)->revision_count, 3);
+
+    run(world, ONE, SINGLE("", ""));
+    roll_back(world, ONE, true);
+    assert_int_equal(world->status, 409);
+    assert_has(world, "apply the earlier Compose file instead\"");
+}
+
 static void test_a_finished_job_gets_a_schedule(void **state)
 {
     struct world *world = *state;
@@ -274,6 +308,7 @@ int main(void)
         NEWEST(test_the_new_form_keeps_the_digest),
         NEWEST(test_other_units_of_one_name_are_strangers),
         NEWEST(test_a_service_gets_and_loses_its_schedule),
+        NEWEST(test_a_rollback_that_cannot_take_a_service_back_is_refused),
         NEWEST(test_a_finished_job_gets_a_schedule),
     };
 
