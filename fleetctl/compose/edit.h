@@ -24,6 +24,8 @@ struct compose_unit {
     const struct unit_file *stored;      /* That of the unit with this stem; NULL: the service is new. */
     const struct compose_unit *original; /* Of a preview's unit; NULL: there is none. */
     const struct strlist *lacking; /* Its variables and environment files that this computer does not have. */
+    const char *empty_file;        /* An env_file of it that has no variable; or NULL. */
+    const struct name_map *variables; /* Its environment, with the values that are not in 'file'. */
     struct strlist shared; /* Of a preview: the variables and files that have a secret of the original. */
     const struct name_map *accesses; /* As in struct draft. */
     struct draft *draft;             /* The guards use neither this nor 'local'. */

@@ -8,7 +8,6 @@
 #include "fleetctl/quadlet/compose_record.h"
 #include "units/files/private_paths.h"
 #include "units/quadlet/data_change.h"
-#include "units/quadlet/values.h"
 
 /* Appends "NAME (changed)" for each difference from the stored private file. */
 static void list_changes(const struct draft *d, struct strlist *ret)
@@ -69,40 +68,12 @@ static bool hides_more(const struct compose_unit *new)
     return false;
 }
 
-/* A unit of version 3.2 does not say which of its variables are from a file, so an empty file restores none.
- */
-static void warn_of_empty_file(struct project *p, const struct compose_unit *new)
-{
-    _cleanup_(strlist_done) struct strlist before = {0}, after = {0}, lost = {0};
-
-    if (new->is_kept || new->stored == NULL || new->draft->private.empty_file == NULL)
-        return;
-    quadlet_list(new->stored, "Container", "Environment", &before);
-    quadlet_list(new->file, "Container", "Environment", &after);
-    for (size_t i = 0; i < before.count; i++) {
-        char *name = before.items[i];
-
-        if (strlist_has(&after, name))
-            continue;
-        name[strcspn(name, "=")] = '\0';
-        if (name_map_get(&new->draft->environment, name) == NULL)
-            strlist_add(&lost, name);
-    }
-    if (lost.count > 0)
-        print_warning("service %s loses %s, and %s has no variable here: if the values belong there, apply "
-                      "the file once from a computer that has them",
-                      new->service, project_keep(p, strlist_join(&lost, ", ")),
-                      new->draft->private.empty_file);
-}
-
 static void explain_changes(struct project *p, const struct compose_unit *new)
 {
     _cleanup_(strlist_done) struct strlist changes = {0};
 
     if (private_variables_path(new->stored) != NULL)
         list_changes(new->draft, &changes);
-    else
-        warn_of_empty_file(p, new);
     if (changes.count > 0)
         print_error("The env_file of %s differs from the cluster's: %s", new->service,
                     project_keep(p, strlist_join(&changes, ", ")));

@@ -249,6 +249,8 @@ static void add_units(struct compose *c, const struct apply_files *files)
                                   .stem = d->name,
                                   .stored = d->stored,
                                   .lacking = &d->lacking,
+                                  .empty_file = d->private.empty_file,
+                                  .variables = &d->environment,
                                   .accesses = &d->accesses,
                                   .draft = d,
                                   .local = file->local};

@@ -187,11 +187,18 @@ def test_env_file_of_an_older_cluster_stays_until_the_service_changes(b: Bench) 
         assert "can read the env_file values of web, until fleetctl apply --regenerate shop/compose.yaml" in shop.said
     shop.run(files, words="diff --regenerate")
     assert "-Environment=HOOK=***\n" in shop.said and " Environment=COLOR=red\n" in shop.said, shop.said
-    shop.run(files | {"defaults.env": ""}, words="diff")
-    assert "service web loses SIGNS, and defaults.env has no variable here" in shop.said, shop.said
+    assert shop.run(files | {"defaults.env": ""}) == 1, shop.said
+    assert "it loses SIGNS, and defaults.env has no variable here: apply once with --regenerate" in shop.said, shop.said
+    assert shop.run(files | {"defaults.env": ""}, words="apply --no-block --force") == 0, shop.said
     assert shop.run({}) == 1 and "applied once with --regenerate" in shop.said, shop.said
     assert shop.run(files, words="apply --no-block --regenerate") == 0 and "hush" not in shop.sent(), shop.said
     assert "viewers can still read earlier revisions" in shop.said and "until" not in shop.said, shop.said
+
+
+def test_env_file_that_was_always_empty_holds_up_no_change_of_an_older_service(b: Bench) -> None:
+    files = FILES | {"defaults.env": "# Nothing yet\r\n"}
+    shop = Applied(b, files=files, level=14)
+    assert shop.run(files, SHOP.replace("COLOR: red", "COLOR: blue, MORE: x")) == 0 and "loses" not in shop.said, shop.said
 
 
 def test_env_file_is_not_compared_for_a_viewer(b: Bench) -> None:

@@ -10,10 +10,11 @@ import shlex
 
 from compose_project import Project, service
 from containers import Image
-from fleet import Cluster
-from lab import Host, wait_until
+from fleet import Cluster, install_names
+from lab import Host, Lab, wait_until
 from test_compose_apply import APPLY
 from test_container_cluster import with_addresses
+from test_versions import LEVEL_14, previous_build, wait_newest_level
 from testing import lab_test
 
 TOPIC = "compose"
@@ -127,3 +128,46 @@ def test_only_root_and_operators_find_a_marker(cluster: Cluster) -> None:
     home.systemctl("restart", "fleetd")
     wait_until(lambda: search(home, NOBODY), 60, "the images to be closed", accept=lambda found: not found)
     assert project.containers() == running
+
+
+@lab_test(tier="long", hosts=2, deadline_s=1800)
+def test_a_service_of_3_2_keeps_its_values_and_its_device(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    present, cluster.build = cluster.build, previous_build(LEVEL_14)
+    cluster.start()
+    image = with_addresses(cluster).push("base:1", Image("base"))
+    values = {name: VALUES[name] for name in ("SLACK_WEBHOOK_URL", "SENTRY_DSN", "SECRET_KEY", "SIGNS")}
+    for host in cluster.hosts:
+        host.run(["cp", "-a", "/dev/zero", "/dev/ttyLAB0"])
+    web = service(image, env_file=".env", devices=["/dev/ttyLAB0"])
+    project = Project(cluster, "shop", {"web": web})
+    write_values(project, values)
+    project.apply(starts="web")
+    running = project.containers()
+    for host in cluster.hosts:
+        cluster.install(host, present)
+        install_names(host, present)
+        host.systemctl("restart", "fleetd", "fleet-dns", "fleet-forward", "fleet-ports")
+        cluster.wait_ready()
+    wait_newest_level(cluster, project.host)
+    assert "can read the env_file values of web, until" in project.apply()
+    assert project.containers() == running and "hush-hook" in project.run("fleetctl cat shop-web")
+
+    # A job without the secrets must not take them away.
+    web["environment"] = {"COLOR": "red"}
+    project.run(f": >.env; {APPLY}", 1, "SLACK_WEBHOOK_URL", "has no variable here")
+    project.run(f"rm .env; {APPLY}", 1, "--regenerate")
+    assert project.containers() == running
+
+    write_values(project, values)
+    assert "become private" in project.apply(starts="web")
+    assert "hush" not in project.run("fleetctl cat shop-web")
+    web["environment"] = {"COLOR": "blue"}
+    assert "until" not in project.apply(starts="web", before=": >.env;")
+    assert environment(project) == values
+
+    # The planner knows the device.
+    home = cluster.wait_active("shop-web.service")[0]
+    cluster.others_of(home)[0].run(["rm", "/dev/ttyLAB0"])
+    wait_until(lambda: project.run("fleetctl explain shop-web"), 90, "the loss of the device",
+               accept=lambda said: "lacks the device /dev/ttyLAB0" in said)

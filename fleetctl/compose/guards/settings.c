@@ -6,6 +6,7 @@
 #include "fleetctl/quadlet/compose_record.h"
 #include "units/files/private_paths.h"
 #include "units/quadlet/rules.h"
+#include "units/quadlet/values.h"
 
 /* ---- inputs ---- */
 
@@ -24,12 +25,57 @@ static void check_inputs(struct guard *g, const struct compose_unit *old, const 
                 "name that file, too");
 }
 
-/* The inputs of another application's file say nothing about this one. */
+/* Appends the variables of the stored unit's text that the service no longer has. */
+static void list_lost_variables(const struct compose_unit *old, const struct compose_unit *new,
+                                struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist before = {0}, after = {0};
+
+    quadlet_list(old->file, "Container", "Environment", &before);
+    quadlet_list(new->file, "Container", "Environment", &after);
+    for (size_t i = 0; i < before.count; i++) {
+        char *name = before.items[i];
+
+        if (strlist_has(&after, name))
+            continue;
+        name[strcspn(name, "=")] = '\0';
+        if (name_map_get(new->variables, name) == NULL)
+            strlist_add(ret, name);
+    }
+}
+
+/* A unit without a private file does not say which of its variables are from an env_file, so an empty one
+ * restores none. */
+static void check_empty_file(struct guard *g, const struct compose_unit *old, const struct compose_unit *new)
+{
+    _cleanup_(strlist_done) struct strlist lost = {0};
+    _cleanup_(freep) char *names = NULL;
+    const char *what;
+
+    if (new->empty_file == NULL || private_variables_path(old->file) != NULL)
+        return;
+    list_lost_variables(old, new, &lost);
+    if (lost.count == 0)
+        return;
+    names = strlist_join(&lost, ", ");
+    what = guard_text(g, "it loses %s, and %s has no variable here", names, new->empty_file);
+    if (edit_takes_over(g->edit))
+        guard_add(g, (struct finding){.severity = SEVERITY_WARNING, .unit = new->name, .what = what});
+    else
+        guard_object_to_loss(g, new, what,
+                             "apply once with --regenerate from a computer that has the values");
+}
+
 void guard_inputs(struct guard *g)
 {
-    NAME_MAP_FOREACH (struct compose_unit, old, &g->edit->before)
-        if (edit_changes(old) && !edit_takes_over(g->edit))
+    NAME_MAP_FOREACH (struct compose_unit, old, &g->edit->before) {
+        if (!edit_changes(old))
+            continue;
+        /* The inputs of another application's file say nothing about this one. */
+        if (!edit_takes_over(g->edit))
             check_inputs(g, old, old->successor);
+        check_empty_file(g, old, old->successor);
+    }
 }
 
 /* ---- protections ---- */
