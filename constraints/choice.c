@@ -27,16 +27,11 @@ static bool lacks_device_of_follower(const struct planner *p, uint32_t id, uint3
     return false;
 }
 
-static bool may_create_devices(const struct requirements *r)
-{
-    return r->quadlet != NULL && r->quadlet->may_create_devices;
-}
-
 static bool avoids_any(const struct cluster_unit *unit)
 {
     return unit->facts->avoided_count > 0 || unit->facts->last_resort != NULL ||
            unit->facts->avoids_reboots || unit->ties->followers.count > 0 ||
-           may_create_devices(unit->facts->requirements);
+           quadlet_may_create_devices(unit->facts->requirements->quadlet);
 }
 
 /* 0: the unit does not avoid the machine. It takes a machine with a higher number only if no other fits. */
@@ -51,7 +46,7 @@ static uint32_t avoidance(const struct planner *p, uint32_t id, uint32_t machine
     for (size_t i = 0; i < unit->avoided_count; i++)
         if (streq(unit->avoided[i], p->cluster.machines[machine]->id))
             return 3;
-    if (may_create_devices(unit->requirements) &&
+    if (quadlet_may_create_devices(unit->requirements->quadlet) &&
         fit_absent_device(p->cluster.machines[machine], unit->requirements) != NULL)
         return 2;
     return unit->avoids_reboots && p->cluster.machines[machine]->awaits_reboot;

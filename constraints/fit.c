@@ -202,7 +202,7 @@ const char *fit_absent_device(const struct plan_machine *m, const struct require
 
 const char *fit_missing_device(const struct plan_machine *m, const struct requirements *r)
 {
-    return r->quadlet != NULL && !r->quadlet->may_create_devices ? fit_absent_device(m, r) : NULL;
+    return quadlet_may_create_devices(r->quadlet) ? NULL : fit_absent_device(m, r);
 }
 
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)

@@ -199,7 +199,7 @@ static void make_key(const struct cluster_unit *unit, const struct grouping *gro
     strbuf_add_bytes(key, numbers, sizeof numbers);
     add_text(key, r->quadlet != NULL ? r->quadlet->podman.version : "");
     add_texts(key, quadlet_devices(r->quadlet));
-    strbuf_add(key, r->quadlet != NULL && r->quadlet->may_create_devices ? "c" : "-");
+    strbuf_add(key, quadlet_may_create_devices(r->quadlet) ? "c" : "-");
     for (size_t i = 0; i < r->metadata_count; i++) {
         add_text(key, r->metadata[i].key);
         add_texts(key, &r->metadata[i].values);

@@ -380,7 +380,7 @@ static void make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     add_text(key, r->reservation.memory_option);
     add_text(key, r->restrictions);
     add_number(key, r->quadlet != NULL);
-    add_number(key, r->quadlet != NULL && r->quadlet->may_create_devices);
+    add_number(key, quadlet_may_create_devices(r->quadlet));
     add_number(key, quadlet_devices(r->quadlet)->count);
     for (size_t i = 0; i < quadlet_devices(r->quadlet)->count; i++)
         add_text(key, quadlet_devices(r->quadlet)->items[i]);

@@ -344,6 +344,11 @@ const struct strlist *quadlet_devices(const struct quadlet *quadlet)
     return quadlet != NULL ? &quadlet->devices : &none;
 }
 
+bool quadlet_may_create_devices(const struct quadlet *quadlet)
+{
+    return quadlet != NULL && quadlet->may_create_devices;
+}
+
 const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet)
 {
     return quadlet->companion_count > 0 && quadlet->companions[0].kind == QUADLET_POD ? quadlet->companions

@@ -89,6 +89,7 @@ const struct quadlet_companion *quadlet_pod(const struct quadlet *quadlet);
 
 /* The devices; none if 'quadlet' is NULL. */
 const struct strlist *quadlet_devices(const struct quadlet *quadlet);
+bool quadlet_may_create_devices(const struct quadlet *quadlet); /* NULL: false. */
 
 /* Whether the cluster keeps a digest for the unit, and whether a machine may have to pull its image.
  * 'quadlet' may be NULL. */
