@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "units/name.h"
 #include "units/notation.h"
 #include "units/requirements.h"
 #include "units/text.h"
@@ -610,4 +611,14 @@ const char *publish_certificate_fault(const char *state)
     if (streq(state, "pending"))
         return "no certificate yet";
     return streq(state, "expired") ? "its certificate has expired" : NULL;
+}
+
+void publish_add_proxy_parts(const char *loader, const struct unit_file *file, struct strlist *parts)
+{
+    UNIT_OPTION_FOREACH (option, file, "Unit", "PropagatesReloadTo") {
+        _cleanup_(freep) char *names = unit_name_expand(loader, option->value);
+
+        xfleet_split_words(names, parts);
+    }
+    strlist_add(parts, loader);
 }

@@ -7,6 +7,7 @@
  * "A-Za-z0-9/._~-". */
 #pragma once
 
+#include "units/file.h"
 #include "units/notation.h"
 #include "units/service.h"
 
@@ -75,6 +76,9 @@ const char *proxy_rule_word(enum proxy_rule rule);   /* "allow", as in ProxyRule
 const char *proxy_rule_option(enum proxy_rule rule); /* "PublishAllow"; not for PROXY_RULE_TCP. */
 /* A bit for each enum proxy_rule that the unit has. */
 unsigned publish_rules_used(const struct publish_rules *rules);
+
+/* Adds the units of one proxy: those that the loader of the route table reloads, and the loader. */
+void publish_add_proxy_parts(const char *loader, const struct unit_file *file, struct strlist *parts);
 
 /* Refuses a redirect without a target, and a rule for a path that the unit does not serve, with -EINVAL. */
 int publish_check_rules(const struct publish_rules *rules, const struct notation *notation, struct err *err);

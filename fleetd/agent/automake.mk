@@ -86,6 +86,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
 	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \
 	fleetd/agent/ports/private_ports.c fleetd/agent/ports/private_ports.h \
+	fleetd/agent/ports/entry_step.c fleetd/agent/ports/entry_step.h \
 	fleetd/agent/ports/private_step.c fleetd/agent/ports/private_step.h \
 	fleetd/agent/ports/private_tokens.h \
 	fleetd/agent/ports/restricted.c fleetd/agent/ports/restricted.h \

@@ -259,6 +259,18 @@ static void leave_list(struct registry *registry, struct registry_list *list, co
     free(list);
 }
 
+/* Whether a claim to a TCP port counts depends on the files of its units, and not only on its key. */
+static bool may_hand_port_back(const struct registry_unit *unit)
+{
+    if (strchr(unit->name, '@') != NULL &&
+        (unit_name_is_template(unit->name) || service_taken_count(&unit->requirements->service) > 0))
+        return true;
+    for (size_t i = 0; i < unit->listings.count; i++)
+        if (unit->listings.items[i]->index == INDEX_ROUTES && unit->listings.items[i]->key[0] == ':')
+            return true;
+    return false;
+}
+
 void registry_index_update(struct registry *registry, struct registry_unit *unit)
 {
     const struct registry_listings before = unit->listings;
@@ -266,6 +278,7 @@ void registry_index_update(struct registry *registry, struct registry_unit *unit
 
     for (size_t i = 0; i < before.count; i++)
         before.items[i]->visit = LIST_HAD_UNIT;
+    registry->route_changes += may_hand_port_back(unit);
     find_keys(&indexing, unit);
     for (size_t i = 0; i < before.count; i++)
         if (before.items[i]->visit == LIST_HAD_UNIT)

@@ -34,12 +34,7 @@ void route_add_proxy_parts(const struct registry_unit *loader, struct strlist *p
 {
     _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(loader->content);
 
-    UNIT_OPTION_FOREACH (option, file, "Unit", "PropagatesReloadTo") {
-        _cleanup_(freep) char *names = unit_name_expand(loader->name, option->value);
-
-        xfleet_split_words(names, parts);
-    }
-    strlist_add(parts, loader->name);
+    publish_add_proxy_parts(loader->name, file, parts);
 }
 
 /* While a rollout changes the port, the route needs the number that the service address accepts longest. */

@@ -36,7 +36,7 @@ bool route_table_is_displaced_by(const struct registry_credential *same_name);
 
 /* Whether the unit names the table. No pattern matches it, or each route would restart unrelated units. */
 bool route_table_is_loaded_by(const struct registry_unit *unit);
-/* Adds the units of one proxy: those that the loader of the table reloads, and the loader. */
+/* publish_add_proxy_parts() for a stored unit. */
 void route_add_proxy_parts(const struct registry_unit *loader, struct strlist *parts);
 
 /* Adds the unit's claims. They may repeat. */

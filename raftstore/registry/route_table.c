@@ -9,9 +9,11 @@
 #include "base/alloc.h"
 #include "base/name_set.h"
 #include "raftstore/registry/addresses.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/state.h"
+#include "units/text.h"
 
 uint64_t registry_route_changes(const struct registry *registry)
 {
@@ -85,14 +87,66 @@ static void add_lines(const struct registry *registry, const struct strlist *cla
     }
 }
 
+/* Whether the unit's rollout has given its stored file to an instance or a copy. */
+static bool has_begun(const struct registry *registry, const struct registry_unit *owner)
+{
+    const struct registry_unit *instance;
+
+    if (owner->requirements->global) {
+        for (const struct registry_copy *copy = registry_first_copy(owner); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (copy->content == owner->content)
+                return true;
+        return false;
+    }
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, owner, i)) != NULL; i++)
+        if (instance->content == owner->content)
+            return true;
+    return false;
+}
+
+/* Whether the claim is to a TCP port that a rollout has begun to move to the unit's own hosts. Its first copy
+ * cannot start while the proxies keep the port for the others. */
+static bool is_handed_back(const struct registry *registry, const char *key)
+{
+    const struct registry_unit *unit, *checked = NULL;
+    unsigned port;
+
+    if (key[0] != ':' || !text_number(key + 1, strchr(key, ' '), UINT16_MAX, &port))
+        return false;
+    REGISTRY_FOREACH (unit, registry, INDEX_ROUTES, key) {
+        const struct registry_unit *owner = registry_history_owner(registry, unit);
+
+        if (owner == checked)
+            continue;
+        checked = owner;
+        if (registry_wanted_content(owner) != owner->content ||
+            !service_announces(&owner->requirements->service, &(struct announced_port){.port = port}) ||
+            publish_find_entry_port(&owner->requirements->publish, port) != NULL ||
+            !has_begun(registry, owner))
+            return false;
+    }
+    return true;
+}
+
+static void list_claims(const struct registry *registry, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist keys = {0};
+
+    registry_index_add_keys(registry, INDEX_ROUTES, &keys);
+    for (size_t i = 0; i < keys.count; i++)
+        if (!is_handed_back(registry, keys.items[i]))
+            strlist_add(ret, keys.items[i]);
+    strlist_sort(ret);
+}
+
 char *registry_route_table(const struct registry *registry)
 {
     _cleanup_(strlist_done) struct strlist keys = {0}, lines = {0};
     _cleanup_(name_set_done) struct name_set guarded = {0};
     _cleanup_(freep) struct strlist *claims = NULL;
 
-    registry_index_add_keys(registry, INDEX_ROUTES, &keys);
-    strlist_sort(&keys);
+    list_claims(registry, &keys);
     claims = xcalloc(keys.count, sizeof *claims);
     for (size_t i = 0; i < keys.count; i++) {
         strlist_add_split(&claims[i], keys.items[i], ' ');

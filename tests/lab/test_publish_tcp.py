@@ -126,6 +126,41 @@ def test_a_tcp_port_on_every_entry_host(lab: Lab) -> None:
     assert f"{URL} is down" in ports.ctl("status", "mq/", status=None)
 
 
+@lab_test(tier="slow", hosts=2, deadline_s=900)
+def test_a_port_moves_between_a_units_hosts_and_the_proxies(lab: Lab) -> None:
+    ports = Ports(lab)
+    own = "[Service]\nEnvironment=PORT=1883\nExecStart=/usr/bin/python3 -S %Y/echo.py\n[X-Fleet]\nAnnounce=1883\n"
+    for name, placement in (("mq", f"MachineID={ports.one.name}"), ("mq@", "Replicas=2")):
+        ports.one.write(f"/root/{name}/echo.py", ECHO)
+        ports.one.write(f"/root/{name}/{name}.service", f"{own}UpdateWatchSec=1s\n{placement}\n")
+        ports.ctl("apply", f"/root/{name}")
+        for _ in range(2):
+            ports.apply(name, f"Publish={URL}", placement)
+            for host in ports.cluster.hosts:
+                wait_until(lambda host=host: ports.says(host, 1883) == "hello\n", 30, "the proxy to take the port")
+            ports.ctl("rollback", f"{name}.service")
+            assert ports.says(ports.one, 1883) == "hello\n"
+        for host in ports.cluster.hosts:
+            assert "Address already in use" not in host.run(["journalctl", "-t", "python3", "-o", "cat"]).stdout
+        ports.ctl("destroy", f"{name}/")
+
+
+@lab_test(tier="slow", hosts=2, deadline_s=900)
+def test_install_opens_a_port_unless_another_program_has_it(lab: Lab) -> None:
+    if not Path("/usr/sbin/ufw").exists():
+        raise NotHere("ufw is missing: use --release trixie")
+    ports = Ports(lab)
+    one, two = ports.one, ports.two
+    two.run(["sh", "-ec", "ufw allow 7390/tcp; ufw allow 20000:29999/tcp; ufw --force enable"], timeout=120)
+    two.run(["systemd-run", "--unit=stranger", "socat", "TCP-LISTEN:2525,reuseaddr,fork", "SYSTEM:echo stranger"])
+    wait_until(lambda: ports.says(two, 2525), 20, "the other program")
+    ports.apply("mq", f"Publish={URL}", "Publish=tcp://mq.test:2525", f"MachineID={one.name}", force=True)
+    wait_until(lambda: ports.says(two, 1883) == "hello\n", 30, "the proxy to take its port")
+    said = ports.ctl("apply", "--install", "/root/mq")
+    assert "allowed 1883/tcp in ufw" in said and "left 2525/tcp closed in ufw" in said, said
+    assert ports.says(two, 1883, one) == "hello\n" and "2525" not in two.run(["ufw", "show", "added"]).stdout
+
+
 SSHD = Path("/usr/sbin/sshd")
 SERVE_GIT = """#!/bin/sh
 mkdir -p /run/sshd

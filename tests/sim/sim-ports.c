@@ -22,6 +22,12 @@ enum listener port_listener(unsigned port, const char *service)
     return sim_surge_listens(sim.current, port) ? LISTENER_OWN : LISTENER_NONE;
 }
 
+/* No proxy runs here. */
+enum listener port_listener_exactly(unsigned port, const char *service)
+{
+    return port_listener(port, service);
+}
+
 bool port_is_free(unsigned port)
 {
     return port % 7 != 0 && port_listener(port, NULL) == LISTENER_NONE;

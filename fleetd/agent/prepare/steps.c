@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "fleetd/agent/containers/device_check.h"
 #include "fleetd/agent/containers/step.h"
+#include "fleetd/agent/ports/entry_step.h"
 #include "fleetd/agent/ports/ports.h"
 #include "fleetd/agent/ports/private_step.h"
 #include "fleetd/agent/ports/surge.h"
@@ -24,6 +25,7 @@ static const struct prepare_step *const steps[] = {
     &prepare_devices_step,
     &prepare_container_step,
     &prepare_all_ports_step,
+    &prepare_entry_step,
     &prepare_private_step,
     &prepare_surge_step,
 };

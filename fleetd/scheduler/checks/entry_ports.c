@@ -82,17 +82,6 @@ static void entry_find(struct entry *entry, const struct unit_changes *changes)
             route_add_proxy_parts(loader, &entry->parts);
 }
 
-static bool takes_port(const struct requirements *requirements, unsigned port)
-{
-    for (size_t i = 0; i < service_taken_count(&requirements->service); i++) {
-        const struct announced_port *taken = service_taken(&requirements->service, i);
-
-        if (!taken->udp && taken->port == port)
-            return true;
-    }
-    return false;
-}
-
 /* A stored unit with a revision that publishes the port; NULL: there is none. With 'only_staying', its newest
  * one does, and the transaction leaves it alone. */
 static const struct registry_unit *find_publisher(const struct unit_changes *changes, unsigned port,
@@ -124,7 +113,7 @@ static const struct registry_unit *find_publisher(const struct unit_changes *cha
 static bool is_in_the_way(const struct unit_changes *changes, struct entry *entry, const char *name,
                           const struct requirements *requirements, unsigned port)
 {
-    if (!takes_port(requirements, port))
+    if (!service_announces(&requirements->service, &(struct announced_port){.port = port}))
         return false;
     entry_find(entry, changes);
     for (size_t i = 0; i < entry->count && !strlist_has(&entry->parts, name); i++)
@@ -231,7 +220,8 @@ int check_entry_ports(struct unit_changes *changes, struct unit_change **culprit
 static bool is_handed_over(const struct unit_changes *changes, unsigned port)
 {
     CHANGES_FOREACH (change, changes)
-        if (change->before != NULL && takes_port(change->before->requirements, port))
+        if (change->before != NULL &&
+            service_announces(&change->before->requirements->service, &(struct announced_port){.port = port}))
             return true;
     return false;
 }

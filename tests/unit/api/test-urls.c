@@ -55,6 +55,8 @@ static void expect(struct world *world, unsigned status, struct ask ask)
     ask.content_type_count = 1;
     world->status = 0;
     ask_raw(world, &ask);
+    while (world->host_response != NULL && world->asked_count > 0)
+        unit_answers(world, world->host_response, NULL);
     if (world->status != status)
         fail_msg("%s %s: %u %s", ask.path, ask.body ?: "", world->status, world->body);
 }
@@ -149,6 +151,57 @@ static void test_the_table(void **state)
     assert_has(world, "\"state\":\"unused\",\"url\":\"https://a.test/v1\"");
     expect(world, 400, (struct ask){"PUT", V1 "/credentials/fleet.routes", .body = "{\"value\":\"\"}"});
     expect(world, 400, (struct ask){"DELETE", V1 "/credentials/fleet.routes", .query = "force=yes"});
+}
+
+#define REPLICAS(options) UNIT("web@.service", FLEET("Replicas", "2") options)
+#define TCP_ROUTE         "tcp :2222 / web 10.96.0.2 22\n"
+
+static void update_instance(struct world *world, const char *unit, const char *instance)
+{
+    Fleet__RolloutChange change = FLEET__ROLLOUT_CHANGE__INIT, *changes[] = {&change};
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.unit = (char *)unit;
+    change.instances = (char **)&instance;
+    change.n_instances = body.n_changes = 1;
+    change.revision = registry_newest_revision(registry_unit(world->registry, unit))->number;
+    body.changes = changes;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    world_apply(world, &command);
+}
+
+/* Otherwise the first replica could not start: the proxy of its host would keep the port for the second. */
+static void test_a_tcp_port_has_no_route_once_its_replicas_begin_to_take_it(void **state)
+{
+    static const struct {
+        const char *next;
+        bool has_route;
+    } rows[] = {{REPLICAS(FLEET("Announce", "2222")), false},
+                {REPLICAS(FLEET("Announce", "2223")), true},
+                {REPLICAS(FLEET("Announce", "2222/udp")), true},
+                {REPLICAS(FLEET("Announce", "2222") FLEET("DynamicPort", "yes")), true}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        uint64_t changes;
+        void *world;
+
+        setup(&world);
+        ((struct world *)world)->host_response = "{}";
+        apply(world, 200,
+              REPLICAS(FLEET("Announce", "22") FLEET("DynamicPort", "yes")
+                           FLEET("Publish", "tcp://a.test:2222")));
+        place(world, "web@1.service", ID_A);
+        place(world, "web@2.service", ID_B);
+        apply(world, 200, rows[i].next);
+        assert_table(world, TCP_ROUTE); /* The preparation may still fail. */
+        changes = registry_route_changes(((struct world *)world)->registry);
+        update_instance(world, "web@.service", "web@1.service");
+        assert_true(registry_route_changes(((struct world *)world)->registry) > changes);
+        assert_table(world, rows[i].has_route ? TCP_ROUTE : "");
+        world_teardown(&world);
+    }
 }
 
 static void test_malformed_rules_are_refused(void **state)
@@ -560,6 +613,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_malformed_urls_are_refused, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_the_table, setup, world_teardown),
+        cmocka_unit_test(test_a_tcp_port_has_no_route_once_its_replicas_begin_to_take_it),
         cmocka_unit_test_setup_teardown(test_malformed_rules_are_refused, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_rules_in_the_table, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_dry_run_stores_no_credential, setup, world_teardown),
