@@ -63,12 +63,14 @@ def compare_starts(cluster: Cluster, meter: Meter, what: str, rounds: int, undo:
         undo(value)
         return took
 
-    columns = list(zip(*[[start(value) for value in VALUES] for _ in range(rounds)]))
+    # The kinds take turns to be first, because a start also pays for the rest of the stop before it.
+    turns = [{value: start(value) for value in VALUES[::(-1) ** turn]} for turn in range(rounds)]
+    columns = [[turn[value] for turn in turns] for value in VALUES]
     report(f"{what}, processor time", *(statistics.median(used_s for _, used_s in column) for column in columns))
     return report(what, *(statistics.median(took_s for took_s, _ in column) for column in columns))
 
 
-def measure(cluster: Cluster, meter: Meter, rounds: int, all_ports: bool) -> list[str]:
+def measure(cluster: Cluster, meter: Meter, rounds: int, later_rounds: int, all_ports: bool) -> list[str]:
     """Returns the goals that are missed. A container of each kind runs all the time, as on a host in use.
 
     With 'all_ports', all containers are restricted, and the connections go to an announced port and through the gate.
@@ -83,11 +85,12 @@ def measure(cluster: Cluster, meter: Meter, rounds: int, all_ports: bool) -> lis
                                        f"AllPorts={VALUES[all_ports]}"),
         write_server(cluster, "other", image, host))
     for value in VALUES:
-        write_server(cluster, value, image, host, ["StopTimeout=1"], "Needs=db", "Announce=8080", "DynamicPort=yes",
+        write_server(cluster, value, image, host, ["StopSignal=KILL"], "Needs=db", "Announce=8080", "DynamicPort=yes",
                      *(["RestrictServices=yes", f"AllPorts={value}"] if all_ports else [f"RestrictServices={value}"]))
     start_ratio = ALL_PORTS_START_RATIO if all_ports else START_RATIO
-    ratios = {what: compare_starts(cluster, meter, what, rounds, undo) / start_ratio for what, undo in {
-        "the first start on a host": destroy, "a later start": lambda name: ctl(cluster, "stop", name)}.items()}
+    rows: list[tuple[str, int, Callable[[str], object]]] = [
+        ("the first start on a host", rounds, destroy), ("a later start", later_rounds, lambda name: ctl(cluster, "stop", name))]
+    ratios = {what: compare_starts(cluster, meter, what, count, undo) / start_ratio for what, count, undo in rows}
     ctl(cluster, "start", *VALUES)
     server, first, second = (Client(host, name).pid for name in ("db", *VALUES))
     clients = [f"{first}:7000", f"{second}:{7001 if all_ports else 7000}"]
@@ -99,7 +102,8 @@ def measure(cluster: Cluster, meter: Meter, rounds: int, all_ports: bool) -> lis
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/bench restrictions", description=__doc__)
     parser.add_argument("--build", type=Path, required=True)
-    parser.add_argument("--rounds", type=int, default=15, help="starts of each kind (default: 15)")
+    parser.add_argument("--rounds", type=int, default=15, help="first starts of each kind (default: 15)")
+    parser.add_argument("--later-rounds", type=int, default=100, help="later starts of each kind (default: 100)")
     parser.add_argument("--all-ports", action="store_true", help="measure AllPorts= instead of RestrictServices=")
     options = parser.parse_args()
     exit_on_signals()
@@ -107,7 +111,7 @@ def main() -> int:
     with Lab(1, build=options.build.resolve()) as lab:
         cluster = Cluster(lab)
         cluster.start()
-        missed = measure(cluster, meter, options.rounds, options.all_ports)
+        missed = measure(cluster, meter, options.rounds, options.later_rounds, options.all_ports)
     if missed:
         print(f"MISSED: {', '.join(missed)}")
     return 1 if missed else 0
