@@ -65,9 +65,10 @@ static bool has_taken_down(const struct related_unit *unit, const struct relaunc
         return true;
     if (facts->trace == TRACE_DEPENDENCY)
         return has_failed || is_away(unit);
-    if (unit->relation == RELATION_BOUND)
-        return is_failing(unit) || has_recovered(unit, unit->left_us, facts->up_us);
-    return facts->trace == TRACE_UNSEEN && has_failed;
+    if (facts->trace == TRACE_UNSEEN)
+        return has_failed;
+    return unit->relation == RELATION_BOUND &&
+           (is_failing(unit) || has_recovered(unit, unit->left_us, facts->up_us));
 }
 
 static enum relaunch_cause find_cause(const struct relaunch_facts *facts)

@@ -51,6 +51,9 @@ static const struct {
      FAILED(.restarts = 1, .result = RESULT_SIGNAL)},
     {"unseen: a stop", STAYS_DOWN, TRACE_UNSEEN, OTHER(REQUIRED, BACK(BEFORE))},
     {"unseen: a requirement has crashed", STARTS, TRACE_UNSEEN, OTHER(REQUIRED, BACK(SINCE))},
+    {"unseen: it was started while a unit in its BindsTo= was down", STARTS, TRACE_UNSEEN,
+     OTHER(BOUND, ACTIVE, .restarts = 1, .left_us = BEFORE, .entered_us = SINCE)},
+    {"unseen: a stop, long after that unit's return", STAYS_DOWN, TRACE_UNSEEN, OTHER(BOUND, BACK(BEFORE))},
 
     {"a requirement fails to start (systemd #1312)", WAITS, TRACE_DEPENDENCY, OTHER(REQUIRED, CRASHED)},
     {"and is back (systemd #18856)", STARTS, TRACE_DEPENDENCY, OTHER(REQUIRED, BACK(SINCE))},
