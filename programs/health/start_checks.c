@@ -5,6 +5,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -343,15 +344,54 @@ static bool passes_start_check(struct container *c)
     return passes(c) && (!c->has_failed || passes_on_record(c));
 }
 
+/* Whether the process is the "podman run" beside conmon, whose control groups are these. */
+static bool is_launcher(uint64_t pid, const char *groups)
+{
+    _cleanup_(strlist_done) struct strlist lines = {0}, words = {0};
+    _cleanup_(freep) char *own = NULL;
+
+    read_proc(pid, "cgroup", '\n', &lines);
+    own = strlist_join(&lines, "\n");
+    if (!streq(own, groups))
+        return false;
+    read_proc(pid, "cmdline", '\0', &words);
+    return words.count > 0 && str_has_suffix(words.items[0], "podman") &&
+           strlist_has(&words, "--sdnotify=healthy");
+}
+
+/* "podman run" waits until Podman has recorded a success. If the container is stopped before that, it removes
+ * the container, which then gets its stop signal twice. It has nothing left to do once systemd has left the
+ * state "start". Any other signal than SIGKILL could make it clean up. */
+static void end_launcher(const char *unit, const struct container *c)
+{
+    _cleanup_(strlist_done) struct strlist state = {0}, lines = {0};
+    _cleanup_(closedirp) DIR *proc = NULL;
+    _cleanup_(freep) char *groups = NULL;
+
+    if (!run(ARGUMENTS("systemctl", "show", "--property=SubState", "--", (char *)unit), '\n', &state) ||
+        strlist_has(&state, "SubState=start"))
+        return;
+    read_proc(c->main_pid, "cgroup", '\n', &lines);
+    groups = strlist_join(&lines, "\n");
+    proc = lines.count > 0 ? opendir("/proc") : NULL;
+    DIRECTORY_FOREACH (entry, proc) {
+        uint64_t pid;
+
+        if (parse_uint64(entry->d_name, 1, INT_MAX, &pid) >= 0 && is_launcher(pid, groups))
+            kill((pid_t)pid, SIGKILL);
+    }
+}
+
 /* Tells systemd in conmon's name. Podman would count a failure, so it gets an extra check only if the result
  * is steady. */
-static void report_ready(struct container *c)
+static void report_ready(const char *unit, struct container *c)
 {
     _cleanup_(freep) char *sender = xasprintf("--pid=%u", (unsigned)c->main_pid);
     const bool is_recorded = c->has_passed;
 
     run(ARGUMENTS("env", "NOTIFY_SOCKET=/run/systemd/notify", "systemd-notify", "--ready", sender), '\0',
         NULL);
+    end_launcher(unit, c);
     c->has_passed = true;
     if (is_recorded)
         return;
@@ -371,7 +411,7 @@ static void check_start(const char *unit, struct container *c)
         uint64_t took_ms;
 
         if (may_check && passes_start_check(c)) {
-            report_ready(c);
+            report_ready(unit, c);
             return;
         }
         took_ms = now_ms() - check_ms;

@@ -339,3 +339,14 @@ def test_a_container_in_another_storage_is_checked(cluster: Cluster) -> None:
     cluster.ctl(host, "apply", "--deadline=60s", path, timeout=120)
     assert podman(host, "ps", "-q") == ""
     assert "(healthy)" in podman(host, "--root=/var/lib/containers/other", "--runroot=/run/containers/other", "ps")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=300)
+def test_a_stop_just_after_the_start_sends_one_signal(cluster: Cluster) -> None:
+    """Podman has not recorded a check by then. Many programs take a second signal for an order to quit at once."""
+    script = "#!/bin/sh\ntrap 'echo signalled' TERM\nhttpd -p 8080 -h /www\nwhile :; do sleep 0.05 & wait; done\n"
+    web = service(push(with_addresses(cluster), "stubborn:1", script), stop_grace_period="2s",
+                  healthcheck={"test": f"test ! -e /tmp/checked && touch /tmp/checked && {ANSWERS}", "interval": "1h"})
+    project = Project(cluster, "shop", {"web": web})
+    project.run(f"{APPLY} && fleetctl stop shop-web")
+    assert project.host.run(["journalctl", "-t", "systemd-shop-web", "-o", "cat"]).stdout.split() == ["signalled"]
