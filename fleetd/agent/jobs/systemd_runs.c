@@ -22,7 +22,6 @@
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/jobs/run_peak.h"
 #include "fleetd/agent/systemd/call.h"
-#include "fleetd/agent/systemd/jobs.h"
 
 /* ---- the unit's file ---- */
 
@@ -491,7 +490,6 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
         if (watch->invocation[0] != '\0')
             begin_next_run(agent, unit);
         snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
-        systemd_adopt_restart(agent, unit, invocation);
     }
     if (begin_ms == 0 && !watch->has_begun && unit->state.sub == SUB_STATE_EXITED)
         watch->has_ended = true; /* Before fleetd was started. */
@@ -527,8 +525,7 @@ void systemd_runs_doubt(struct local_unit *unit)
     unit->watch->is_in_commands = false;
 }
 
-/* Whether a run goes on that nobody has identified. */
-static bool is_unidentified(const struct local_unit *unit)
+bool systemd_runs_is_unidentified(const struct local_unit *unit)
 {
     const struct run_watch *watch = unit->watch;
 
@@ -538,7 +535,7 @@ static bool is_unidentified(const struct local_unit *unit)
 
 bool systemd_runs_is_being_identified(const struct local_unit *unit)
 {
-    return unit->work.busy && is_unidentified(unit);
+    return unit->work.busy && systemd_runs_is_unidentified(unit);
 }
 
 static void on_identified(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -546,7 +543,7 @@ static void on_identified(struct systemd_call *call, sd_bus_message *m, const sd
     struct local_unit *unit = call->units[0];
     char invocation[RUN_INVOCATION_SIZE] = "";
 
-    if (error != NULL || !is_unidentified(unit))
+    if (error != NULL || !systemd_runs_is_unidentified(unit))
         return; /* A signal has told it meanwhile. */
     systemd_read_invocation(m, invocation);
     unit->watch->is_doubtful = false;
@@ -567,7 +564,7 @@ static void on_begin(struct systemd_call *call, sd_bus_message *m, const sd_bus_
 
 void systemd_runs_identify(struct agent *agent, struct local_unit *unit)
 {
-    if (!is_unidentified(unit))
+    if (!systemd_runs_is_unidentified(unit))
         return;
     agent_unit_set_busy(agent, unit, false);
     systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_identified, &unit, 1);

@@ -101,3 +101,6 @@ void systemd_runs_drop(struct agent *agent);
 /* Records the failed runs that have waited for the cause of their exit (systemd/exit_cause.h). */
 void systemd_runs_step(struct agent *agent);
 void systemd_runs_doubt(struct local_unit *unit);
+
+/* Whether a run goes on that nobody has identified. */
+bool systemd_runs_is_unidentified(const struct local_unit *unit);

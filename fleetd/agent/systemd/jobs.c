@@ -145,15 +145,36 @@ static void adopt_restart(struct agent *agent, struct local_unit *unit)
     note_asked(agent, unit);
 }
 
-void systemd_adopt_restart(struct agent *agent, struct local_unit *unit, const char *invocation)
+static bool may_miss_restart(const struct local_unit *unit)
 {
     const bool is_own =
         unit->job.generation >= unit->record.restarting; /* Then the reply is still to come. */
     /* After a restore or a further revision, the job's files are no longer those of that restart. */
     const bool is_current = unit->dropin.job == unit->record.restarting;
 
-    if (!is_own && is_current && agent_record_misses_restart(&unit->record, invocation))
+    return !is_own && is_current && unit->record.restarting > unit->record.asked;
+}
+
+void systemd_adopt_restart(struct agent *agent, struct local_unit *unit, const char *invocation)
+{
+    if (invocation[0] != '\0' && may_miss_restart(unit) &&
+        agent_record_misses_restart(&unit->record, invocation))
         adopt_restart(agent, unit);
+}
+
+static void on_present_run(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    char invocation[AGENT_INVOCATION_SIZE] = "";
+
+    if (error == NULL)
+        systemd_read_invocation(m, invocation);
+    systemd_adopt_restart(call->agent, call->units[0], invocation);
+}
+
+void systemd_find_restart(struct agent *agent, struct local_unit *unit)
+{
+    if (may_miss_restart(unit) && systemd_runs_is_unidentified(unit))
+        systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_present_run, &unit, 1);
 }
 
 /* Receives the unit's present run, which the restart is to end. If the record says that this restart was

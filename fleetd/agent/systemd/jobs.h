@@ -12,3 +12,6 @@ void systemd_stop_unit(struct agent *agent, struct local_unit *unit);
  * missed, the record gets that restart's generation. The leader may never assign it again, because the unit
  * moves on. */
 void systemd_adopt_restart(struct agent *agent, struct local_unit *unit, const char *invocation);
+/* Asks systemd for the run, and does the same. systemd_runs_identify() must follow: it keeps the unit busy,
+ * and unreported, until both have their replies. */
+void systemd_find_restart(struct agent *agent, struct local_unit *unit);

@@ -25,6 +25,7 @@
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/failure_reason.h"
+#include "fleetd/agent/systemd/jobs.h"
 
 #define EXIT_EXEC 203 /* Of systemd.exec(5). */
 #define UNIT_PATH "/org/freedesktop/systemd1/unit"
@@ -321,6 +322,7 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         if (c.job != 0)
             systemd_runs_note_job(unit);
         systemd_runs_note_states(agent, unit, c.invocation, c.begin_us / 1000);
+        systemd_adopt_restart(agent, unit, c.invocation);
     }
     note_conditions(agent, unit, &c);
     if (c.active != NULL) {

@@ -13,6 +13,7 @@
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
+#include "fleetd/agent/systemd/jobs.h"
 #include "fleetd/agent/systemd/signals.h"
 
 /* Receives the text of the unit's load error, for the report. */
@@ -86,6 +87,7 @@ static void set_states(struct agent *agent, struct local_unit *unit, const struc
     } else if (!not_found) {
         agent_unit_check_recovery(agent, unit);
         systemd_runs_adopt(agent, unit);
+        systemd_find_restart(agent, unit);
         systemd_runs_identify(agent, unit);
     }
 }
