@@ -259,7 +259,8 @@ static void leave_list(struct registry *registry, struct registry_list *list, co
     free(list);
 }
 
-/* Whether a claim to a TCP port counts depends on the files of its units, and not only on its key. */
+/* Whether a claim to a TCP port counts depends on the files of its units, and not only on its key. A
+ * template or an instance may take the port that other instances still claim. */
 static bool may_hand_port_back(const struct registry_unit *unit)
 {
     if (strchr(unit->name, '@') != NULL &&
