@@ -153,8 +153,8 @@ static void test_the_table(void **state)
     expect(world, 400, (struct ask){"DELETE", V1 "/credentials/fleet.routes", .query = "force=yes"});
 }
 
-#define REPLICAS(options) UNIT("web@.service", FLEET("Replicas", "2") options)
-#define TCP_ROUTE         "tcp :2222 / web 10.96.0.2 22\n"
+#define REPLICAS(...) UNIT("web@.service", FLEET("Replicas", "2") __VA_ARGS__)
+#define TCP_ROUTE     "tcp :2222 / web 10.96.0.2 22\n"
 
 static void update_instance(struct world *world, const char *unit, const char *instance)
 {
