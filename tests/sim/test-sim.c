@@ -86,6 +86,10 @@ static const struct {
     {7250, 0, "a running job counts as failed, because its machine is silent but not yet late"},
     {7443, 10, "a lease and the time to stop, by a slow clock, outlast what a fast one waits for"},
     {7596, 0, "a removed voter discards its data too early, because a copy of it has joined"},
+    {601526, 0,
+     "a job's new revision runs twice, for fleetd was killed during its restart, and the job moved"},
+    {801787, 0, "a bound service stays down, for fleetd was killed before it had judged its failed start"},
+    {832772, 0, "a start that systemd has refused for the moment is dropped for a file that runs alike"},
 };
 
 /* A way to draw and run a seed. */

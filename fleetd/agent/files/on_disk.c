@@ -168,6 +168,13 @@ static void note_content(struct local_unit *unit)
     agent_unit_forget_load_state(unit);
 }
 
+/* A start that systemd has refused for the moment is still owed, and has cleared the state "failed". */
+static bool is_start_over(const struct local_unit *unit)
+{
+    return unit->record.asked == unit->record.generation && streq(unit->record.result, "done") &&
+           unit->job.generation == unit->job.accepted_generation;
+}
+
 /* Nothing has changed that a process would see. So results for the older content also count for this
  * one. But a failed unit is started again, as with every new generation, and a restart that was requested
  * since is still to come. */
@@ -178,8 +185,7 @@ static void carry_over(struct agent *agent, struct local_unit *unit)
     if (unit->link.exists && unit->link.stale == AGENT_STALE_NO)
         memcpy(unit->record.hash, unit->hash, sizeof unit->record.hash);
     if (unit->desired == AGENT_DESIRED_LAUNCHED && unit->record.launched && !unit->link.untried &&
-        !agent_unit_needs_restart(unit) && unit->record.asked == unit->record.generation &&
-        streq(unit->record.result, "done") && unit->state.active != ACTIVE_STATE_FAILED)
+        !agent_unit_needs_restart(unit) && is_start_over(unit) && unit->state.active != ACTIVE_STATE_FAILED)
         unit->record.asked = unit->generation;
     if (unit->record.asked == unit->generation)
         systemd_runs_continue(unit, unit->generation);
