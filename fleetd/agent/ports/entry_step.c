@@ -10,9 +10,8 @@
 #include "fleetd/agent/ports/listener.h"
 
 #define POLL_MS 100u
-#define RELEASE_MS                                                                           \
-    20000u /* A proxy that has the port for longer keeps it. The unit's start then says why. \
-            */
+/* A proxy that has the port for longer keeps it. The unit's start then says why. */
+#define RELEASE_MS 20000u
 
 static bool applies(const struct preparation *p)
 {
