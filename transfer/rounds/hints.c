@@ -43,6 +43,11 @@ static bool has_all_events(int directory)
             (uint32_t)disk.f_type == BTRFS_SUPER_MAGIC);
 }
 
+static int open_events(void)
+{
+    return fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_REPORT_FID | FAN_REPORT_DFID_NAME, O_RDONLY);
+}
+
 static int subscribe(int events, int directory, uint64_t mask)
 {
     return fanotify_mark(events, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, mask, directory, NULL);
@@ -50,8 +55,7 @@ static int subscribe(int events, int directory, uint64_t mask)
 
 struct hints *hints_begin(int directory)
 {
-    _cleanup_(closep) int events =
-        fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_REPORT_FID | FAN_REPORT_DFID_NAME, O_RDONLY);
+    _cleanup_(closep) int events = open_events();
     struct hints *hints;
 
     if (events < 0 || !has_all_events(directory) ||
@@ -61,6 +65,19 @@ struct hints *hints_begin(int directory)
     hints->events = TAKE_FD(events);
     hints->directory = directory;
     return hints;
+}
+
+const char *hints_remedy(int directory)
+{
+    _cleanup_(closep) int events = open_events();
+
+    if (events < 0 && errno == EINVAL)
+        return "use Linux 5.9 or later";
+    if (!has_all_events(directory))
+        return "put the data on ext4 or XFS";
+    if (events < 0 || subscribe(events, directory, INODE_EVENTS) < 0)
+        return "it refuses to watch the file system, as in a container or on a subvolume of btrfs";
+    return "put the data on a disk where other programs change or open fewer files";
 }
 
 static void hint_done(void *hint)

@@ -19,6 +19,8 @@ struct hints;
 /* Borrows 'directory'. NULL: the kernel cannot report all changes there. The functions below accept NULL. */
 struct hints *hints_begin(int directory);
 void hints_free(struct hints *hints);
+/* For a person: what helps if the hints of this directory are not complete. Static. */
+const char *hints_remedy(int directory);
 
 /* From now on, each file that is opened gets a hint, too. So does each one that this process closes: a reader
  * of /proc may drop the last mapping of a process that has just ended. */

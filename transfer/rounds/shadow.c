@@ -138,16 +138,22 @@ static void hint_at_held_files(struct update *u, const struct strlist *groups)
 static int refuse_pause(const struct update *u, uint64_t bytes, struct err *err)
 {
     _cleanup_(freep) char *time = duration_format(u->pause_max_ms), *size = size_format(bytes);
+    const struct shadow *largest = NULL; /* Of those without hints. */
     size_t walked = 0;
 
-    for (size_t i = 0; i < u->count; i++)
-        walked += hints_read(u->shadows[i].roster.hints) ? 0 : u->shadows[i].roster.count;
-    if (walked > bytes / BYTES_PER_ENTRY && walked >= SHADOW_LARGE_COUNT)
+    for (struct shadow *shadow = u->shadows; shadow < u->shadows + u->count; shadow++) {
+        if (hints_read(shadow->roster.hints))
+            continue;
+        walked += shadow->roster.count;
+        if (largest == NULL || shadow->roster.count > largest->roster.count)
+            largest = shadow;
+    }
+    if (largest != NULL && walked > bytes / BYTES_PER_ENTRY && walked >= SHADOW_LARGE_COUNT)
         return err_set(
             err, -ETIME,
             "its units would pause for more than %s, to examine all %zu files, because the kernel has "
-            "not listed the changes: use ext4 or XFS, and Linux 5.9 or later",
-            time, walked);
+            "not listed the changes: %s",
+            time, walked, hints_remedy(largest->data));
     return err_set(err, -ETIME,
                    "its units would pause for more than %s, to compare %s of changed files: put the data on "
                    "XFS or btrfs, or let the program replicate it",
