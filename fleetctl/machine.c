@@ -10,6 +10,19 @@
 #include "fleetctl/client/api.h"
 #include "fleetctl/output/output.h"
 
+/* New servers often get the names of lost ones, so the error tells the machines apart. */
+static int refuse_shared_name(const json_t *machines, const char *name, struct err *err)
+{
+    _cleanup_(strbuf_done) struct strbuf choices = {0};
+
+    JSON_FOREACH (machine, machines)
+        if (streq(ctl_api_text(machine, "hostname"), name) || streq(ctl_api_text(machine, "id"), name))
+            strbuf_addf(&choices, "%s%s (%s)", choices.size > 0 ? ", " : "", ctl_api_text(machine, "id"),
+                        ctl_api_text(machine, "state"));
+    return err_set(err, -EEXIST, "\"%s\" matches more than one machine, so use an ID: %s", name,
+                   choices.text);
+}
+
 int machine_find(const json_t *machines, const char *word, const json_t **ret, struct err *err)
 {
     const json_t *is = NULL, *begins = NULL;
@@ -28,7 +41,9 @@ int machine_find(const json_t *machines, const char *word, const json_t **ret, s
     }
     if (is_count + begins_count == 0)
         return err_set(err, -ENOENT, "there is no machine \"%s\" (fleetctl list-machines)", word);
-    if (is_count > 1 || (is_count == 0 && begins_count > 1))
+    if (is_count > 1)
+        return refuse_shared_name(machines, word, err);
+    if (is_count == 0 && begins_count > 1)
         return err_set(err, -EEXIST, "\"%s\" matches more than one machine", word);
     *ret = is_count == 1 ? is : begins;
     return 0;

@@ -276,7 +276,7 @@ static char *silence_text(const struct scheduler *scheduler, const struct regist
     if (host->state == MACHINE_HUNG)
         return xasprintf("fleetd does not respond on %s, but the machine is up: its units keep running and "
                          "are not moved (to move them, stop them there and run: fleetctl confirm-lost %s)",
-                         name, name);
+                         name, registry_machine_argument(scheduler->registry, host->id));
     if (host->state == MACHINE_MISSING && scheduler_is_unjoined(scheduler, host))
         return xasprintf("%s is in the backup but has not joined the restored cluster: its units are not "
                          "moved unless it is confirmed lost",

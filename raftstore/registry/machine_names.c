@@ -32,8 +32,10 @@ const char *registry_machine_name(const struct registry *registry, const char *m
 const char *registry_machine_argument(const struct registry *registry, const char *machine_id)
 {
     const struct registry_machine *machine = registry_machine(registry, machine_id);
+    const size_t *count =
+        machine != NULL ? name_map_get(&registry->hostname_counts, machine->hostname) : NULL;
 
-    return machine != NULL && machine->registered ? registry_machine_name(registry, machine_id) : machine_id;
+    return count != NULL && *count == 1 ? machine->hostname : machine_id;
 }
 
 /* If a machine's id has joined again, its record stays under its server id. */

@@ -14,7 +14,7 @@ const char *registry_hostname(const struct registry *registry, const char *machi
 const char *registry_machine_name(const struct registry *registry, const char *machine_id);
 
 /* For a printed command: the host name of a member, and otherwise the id. A new host may have taken the name
- * of a removed machine, and the command must not act on that host. */
+ * of a removed or lost machine, and the command must not act on that host. */
 const char *registry_machine_argument(const struct registry *registry, const char *machine_id);
 
 /* The removed machines, ordered by id. The caller owns the array. */

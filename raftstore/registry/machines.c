@@ -105,8 +105,17 @@ static struct registry_machine *machine_get(struct registry *registry, const cha
     return machine;
 }
 
+static void release_hostname(struct registry *registry, const struct registry_machine *machine)
+{
+    size_t *count = name_map_get(&registry->hostname_counts, machine->hostname);
+
+    if (count != NULL && --*count == 0)
+        name_map_remove(&registry->hostname_counts, count);
+}
+
 void registry_machine_remove(struct registry *registry, struct registry_machine *machine)
 {
+    release_hostname(registry, machine);
     NAME_LIST_DELETE(registry->machines, &registry->machines_by_id, machine, id);
     free(TAKE_PTR(registry->sorted_machines));
     labels_free(machine->labels, machine->label_count);
@@ -123,8 +132,12 @@ void registry_machine_remove(struct registry *registry, struct registry_machine 
 
 #define REGISTRATION_FIELDS(F) F(server_id), F(disable_engine), F(level), F(no_store)
 
-static void machine_set(struct registry_machine *machine, const Fleet__RegisterMachine *message)
+static void machine_set(struct registry *registry, struct registry_machine *machine,
+                        const Fleet__RegisterMachine *message)
 {
+    release_hostname(registry, machine);
+    if (message->hostname[0] != '\0')
+        ++*NAME_MAP_ENSURE(&registry->hostname_counts, message->hostname, size_t);
     registry_set_string(&machine->hostname, message->hostname);
     registry_set_string(&machine->public_ip, message->public_ip);
     registry_set_string(&machine->cluster_address, message->cluster_address);
@@ -225,7 +238,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
     if (registry_machine_news(machine, command).boot)
         registry_homes_note_boot(registry, machine->id);
     machine->awaited = false;
-    machine_set(machine, command);
+    machine_set(registry, machine, command);
     if (registry->level >= FEATURE_LEVEL_RESTRICTIONS)
         registry_set_string(&machine->other_ips, command->other_ips);
     registry_reboot_note_boot(registry, machine);
@@ -482,7 +495,7 @@ int registry_restore_machine(struct registry *registry, const Fleet__SnapshotRec
         change.machine_id = message->machine->machine_id;
         change_metadata(registry, &change);
     }
-    machine_set(machine, message->machine);
+    machine_set(registry, machine, message->machine);
     registry_set_string(&machine->other_ips, message->machine->other_ips);
     if (message->machine->key.len == FINGERPRINT_SIZE)
         memcpy(machine->key, message->machine->key.data, FINGERPRINT_SIZE);

@@ -363,6 +363,7 @@ void registry_clear(struct registry *registry)
     registry_settings_done(registry);
     free(registry->sorted_units);
     free(registry->sorted_machines);
+    name_map_done(&registry->hostname_counts, NULL);
     free(registry->last.text);
     registry_changes_done(&registry->changes);
 }

@@ -145,6 +145,7 @@ struct registry {
     const struct registry_unit **sorted_units; /* A cache; NULL: must be made again. */
     const struct registry_machine **sorted_machines;
     size_t sorted_machine_count;
+    struct name_map hostname_counts; /* How many machines have each host name, as size_t. */
 };
 
 static inline void put_be32(uint8_t *to, size_t value)

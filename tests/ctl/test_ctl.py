@@ -983,7 +983,7 @@ def test_a_machine_that_is_not_there_changes_nothing(b: Bench) -> None:
         b.expect([verb, ""], 4, "", 'there is no machine "" (fleetctl list-machines)\n')
         b.expect([verb], 2, "", ["No machines given"])
     b.fake.machines = [dict(machine, hostname="same") for machine in b.fake.machines]
-    b.expect(["drain", "same"], 1, "", '"same" matches more than one machine\n')
+    b.expect(["drain", "same"], 1, "", ['"same" matches more than one machine, so use an ID: ', "ready), "])
     assert not b.fake.requests("POST", "/availability") and not b.fake.requests("POST", "/confirm-lost")
 
 

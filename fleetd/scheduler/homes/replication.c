@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/copy_state.h"
 #include "raftstore/registry/homes/data.h"
+#include "raftstore/registry/machine_names.h"
 
 static struct replication count_instances(const struct scheduler *scheduler, const struct registry *registry,
                                           const struct registry_unit *unit, const struct name_set *gone,
@@ -87,7 +88,8 @@ char *replication_remedy(const struct scheduler *scheduler, const struct registr
             "remaining ones, and restore the whole application from a backup",
             state);
     if (machine != NULL && machine->registered)
-        removal = xasprintf(", and remove the old one (fleetctl remove-machine %s)", machine->hostname);
+        removal = xasprintf(", and remove the old one (fleetctl remove-machine %s)",
+                            registry_machine_argument(registry, machine->id));
     return xasprintf(
         "restore nothing, because %s: join a new machine if none is free%s; unless its application "
         "replaces the instance by itself, then run: fleetctl move %s --empty",

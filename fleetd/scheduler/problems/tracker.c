@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/problems/outages.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/problems/units.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/notices.h"
 
 /* A token is the work of looking at one machine for one unit, about 0.5 microseconds. So examinations hold
@@ -29,9 +30,10 @@ static const struct budget_rate examination_rate = {.burst = 20000, .refill_ms =
 
 static char *advice_of(const struct scheduler *scheduler, const struct problem *problem)
 {
-    return problem_kind_advice(problem->kind, problem->unit[0] != '\0'
-                                                  ? problem->unit
-                                                  : scheduler_hostname(scheduler, problem->machine_id));
+    return problem_kind_advice(problem->kind,
+                               problem->unit[0] != '\0'
+                                   ? problem->unit
+                                   : registry_machine_argument(scheduler->registry, problem->machine_id));
 }
 
 /* A problem that returns before its end was stored keeps its old time. */
