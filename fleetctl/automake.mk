@@ -253,6 +253,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/apply.c \
 	fleetctl/verbs/backup.c \
 	fleetctl/verbs/cat.c \
+	fleetctl/verbs/clean.c fleetctl/verbs/clean.h \
 	fleetctl/verbs/client-cert.c \
 	fleetctl/verbs/convert.c \
 	fleetctl/verbs/diff.c \

@@ -67,8 +67,8 @@ const struct verb verbs[] = {
      "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit. "
      "--what=moved deletes only the old copies that a move, a failover, a restore or a mirror has left. "
      "--what=state also deletes the mirror's copy, and needs --force if another application needs the data.",
-     1, ANY, "No units given", "what force:clean full", .run = verb_clean,
-     .examples = {"clean --what=moved db"}},
+     1, ANY, "No units given", "what force:clean dry-run full", .run = verb_clean,
+     .examples = {"clean --what=moved --dry-run db", "clean --what=moved db"}},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
      "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "
@@ -194,6 +194,11 @@ const struct verb verbs[] = {
      "In place of a PATTERN, commands take that name with a slash: \"fleetctl status shop/\". Fields: "
      "{fields}.",
      0, 0, NULL, LIST, .run = verb_list_applications, .listing = &applications_listing},
+    {"list-backups", VERBS_DATA, "[UNIT|PATTERN...]", "List the snapshots of the add-on backup",
+     "Shows the snapshots of each unit, the newest one last. \"restore --snapshot\" takes their IDs. Fields: "
+     "{fields}.",
+     0, ANY, NULL, LIST, .run = verb_list_backups, .listing = &backups_listing,
+     .examples = {"list-backups shop/"}},
     {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
      "Fields: {fields}.", 0, 0, NULL, LIST, .listing = &client_certs_listing},
     {"list-credentials", VERBS_CREDENTIALS, "[NAME|PATTERN...]",

@@ -92,6 +92,7 @@ verb_run verb_journal;
 verb_run verb_kill;
 verb_run verb_leave;
 verb_run verb_list_applications;
+verb_run verb_list_backups;
 verb_run verb_list_data;
 verb_run verb_list_machines;
 verb_run verb_list_members;
@@ -141,7 +142,7 @@ verb_run verb_unload;
 verb_run verb_verify;
 verb_run verb_version;
 
-extern const struct listing data_listing, mirrors_listing, notices_listing;
+extern const struct listing backups_listing, data_listing, mirrors_listing, notices_listing;
 extern const struct listing addons_listing, releases_listing;
 extern const struct listing applications_listing, client_certs_listing, credentials_listing,
     join_tokens_listing, machines_listing, members_listing, reboots_listing, revisions_listing,

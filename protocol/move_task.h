@@ -20,7 +20,12 @@
 #define MOVE_NEED_USER    "user:"
 #define MOVE_NEED_GROUP   "group:"
 
+/* A restore names its work directories by an id from this number on, far above the versions of a registry. */
+#define RESTORE_ID_MIN UINT64_C(1000000000000)
+
 #define MOVE_DEPENDENTS_MAX 16u /* In the reply to MOVE_TASK_CHECK_SOURCE. */
+
+#define DISPLACED_LISTED_MAX 32u /* Copies in the reply to HOST_QUESTION_CLEAN. */
 
 #define MIRROR_PAUSE_MAX_MS 2000u /* A round that would freeze its units for longer is abandoned. */
 

@@ -72,6 +72,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/move/move_group.c \
 	raftstore/registry/move/moves.c raftstore/registry/move/moves.h \
 	raftstore/registry/move/phases.c \
+	raftstore/registry/move/restores.c \
 	raftstore/registry/move/target.c \
 	raftstore/registry/reboots/reboot_changes.c \
 	raftstore/registry/reboots/reboots.c raftstore/registry/reboots/reboots.h \

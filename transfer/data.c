@@ -21,6 +21,7 @@
 #include "base/parse.h"
 #include "base/times.h"
 #include "base/utf8.h"
+#include "protocol/move_task.h"
 #include "transfer/import.h"
 #include "transfer/inventories/condition.h"
 #include "transfer/privileges.h"
@@ -391,23 +392,24 @@ static int list_kept(struct job *job, struct err *err)
 
 /* Puts the present data aside, and the kept data in its place. Neither is ever a staged copy, which "discard"
  * would delete. */
-static int exchange(struct site *site, struct site *kept, struct err *err)
+static int exchange(struct site *site, struct err *err)
 {
+    _cleanup_(site_done) struct site kept = {site->name, site->kept_id, .parent = -1};
     const char *entry = NULL;
     _cleanup_(closep) int from =
-                              site_find(kept, err) < 0 ? -EIO : site_open_kept(kept, kept->move_id, &entry),
+                              site_find(&kept, err) < 0 ? -EIO : site_open_kept(&kept, kept.move_id, &entry),
                           work = -1;
 
     if (from < 0)
         return err_set(err, -ENODATA, "it has no kept data with this id");
-    work = site_open_target(site, kept->is_private, err);
+    work = site_open_target(site, kept.is_private, err);
     if (work < 0)
         return work;
     if ((renameat(site->parent, site->data, work, SITE_DISPLACED) < 0 && errno != ENOENT) ||
         renameat(from, entry, site->parent, site->data) < 0)
         return fail("rename it", err);
-    (void)unlinkat(kept->parent, kept->work, AT_REMOVEDIR);
-    return 0;
+    (void)unlinkat(kept.parent, kept.work, AT_REMOVEDIR);
+    return site_install(site, err);
 }
 
 static int check_installable(const struct job *job, struct site *site, struct err *err)
@@ -439,10 +441,8 @@ static int install(struct job *job, struct err *err)
         if (check_installable(job, &job->sites[i], err) < 0)
             return site_blame(&job->sites[i], -EIO, err);
     for (size_t i = 0; i < job->count; i++) {
-        _cleanup_(site_done) struct site kept = {job->sites[i].name, job->kept_id, .parent = -1};
-
-        if ((job->kept_id != 0 && exchange(&job->sites[i], &kept, err) < 0) ||
-            condition_replace_data(site_install, &job->sites[i], false, err) < 0)
+        job->sites[i].kept_id = job->kept_id;
+        if (condition_restore_data(job->kept_id != 0 ? exchange : site_install, &job->sites[i], err) < 0)
             return site_blame(&job->sites[i], -EIO, err);
         name_displaced(&job->sites[i]);
     }
@@ -493,11 +493,11 @@ static int read_options(struct job *job, int argc, char **argv, struct err *err)
     for (;;)
         switch (getopt_long(argc, argv, "", known, NULL)) {
         case 'i':
-            if (parse_uint64(optarg, SITE_RESTORE_ID_MIN, UINT64_MAX, &job->id) < 0)
+            if (parse_uint64(optarg, RESTORE_ID_MIN, UINT64_MAX, &job->id) < 0)
                 return err_set(err, -EINVAL, "--id needs a number with at least 13 digits");
             break;
         case 'k':
-            if (parse_uint64(optarg, SITE_RESTORE_ID_MIN, UINT64_MAX, &job->kept_id) < 0)
+            if (parse_uint64(optarg, RESTORE_ID_MIN, UINT64_MAX, &job->kept_id) < 0)
                 return err_set(err, -EINVAL, "--kept needs the id of an earlier installation");
             break;
         case 'p':

@@ -28,7 +28,7 @@
 
 /* The fields of HostRequest and MoveTask with these names. */
 struct options {
-    bool refuses_setuid, forces;
+    bool refuses_setuid, forces, is_dry_run;
     uint64_t mirror_id, tag, generation;
     struct strlist units, needs, lacking;
 };
@@ -43,21 +43,18 @@ static void options_done(struct options *options)
 static bool options_read(struct options *options, int argc, char **argv)
 {
     static const struct option known[] = {
-        {"refuse-setuid", no_argument, NULL, 's'},
-        {"force", no_argument, NULL, 'f'},
-        {"unit", required_argument, NULL, 'u'},
-        {"need", required_argument, NULL, 'n'},
-        {"lacking", required_argument, NULL, 'l'},
-        {"mirror", required_argument, NULL, 'm'},
-        {"tag", required_argument, NULL, 't'},
-        {"generation", required_argument, NULL, 'g'},
-        {0},
+        {"refuse-setuid", no_argument, NULL, 's'},    {"force", no_argument, NULL, 'f'},
+        {"dry-run", no_argument, NULL, 'd'},          {"unit", required_argument, NULL, 'u'},
+        {"need", required_argument, NULL, 'n'},       {"lacking", required_argument, NULL, 'l'},
+        {"mirror", required_argument, NULL, 'm'},     {"tag", required_argument, NULL, 't'},
+        {"generation", required_argument, NULL, 'g'}, {0},
     };
 
     for (;;)
         switch (getopt_long(argc, argv, "", known, NULL)) {
         case 's': options->refuses_setuid = true; break;
         case 'f': options->forces = true; break;
+        case 'd': options->is_dry_run = true; break;
         case 'u': strlist_add(&options->units, optarg); break;
         case 'n': strlist_add(&options->needs, optarg); break;
         case 'l': strlist_add(&options->lacking, optarg); break;
@@ -161,9 +158,15 @@ static int examine(struct site *sites, size_t count, uint64_t generation, struct
 /* Deletes nothing unless all old copies pass the checks. */
 static int purge(const struct options *options, struct site *sites, size_t count, struct err *err)
 {
+    const bool is_mirror = options->mirror_id != 0 && options->mirror_id == sites[0].move_id;
+
+    if (is_mirror && slots_check_spare(sites, count, err) < 0)
+        return -EBUSY;
     if (!options->forces && for_each(site_check_old, sites, count, err) < 0)
         return -EBUSY;
-    return for_each(site_purge, sites, count, err);
+    if (options->is_dry_run)
+        return 0;
+    return (is_mirror ? slots_delete(sites, count, err) : 0) ?: for_each(site_purge, sites, count, err);
 }
 
 /* An old home has no further use for its shadows. */
@@ -172,7 +175,7 @@ static bool ends_mirror(enum move_task task, const struct site *site)
     if (task == MOVE_TASK_RETIRE)
         return site->mirror_id != 0;
     return site->mirror_id == site->move_id && site->mirror_id != 0 &&
-           (task == MOVE_TASK_DISCARD || task == MOVE_TASK_UNDO || task == MOVE_TASK_PURGE);
+           (task == MOVE_TASK_DISCARD || task == MOVE_TASK_UNDO);
 }
 
 static int run(enum move_task task, const struct options *options, struct site *sites, size_t count,

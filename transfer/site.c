@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
+#include "protocol/move_task.h"
 #include "transfer/labels.h"
 #include "transfer/programs.h"
 #include "transfer/trees/scan.h"
@@ -238,7 +239,7 @@ int site_open_kept(const struct site *site, uint64_t id, const char **ret_entry)
 {
     _cleanup_(closep) int work = site_find_work(site, id);
 
-    *ret_entry = id < SITE_RESTORE_ID_MIN || has_entry(work, SITE_DISPLACED) ? SITE_DISPLACED : SITE_OLD;
+    *ret_entry = id < RESTORE_ID_MIN || has_entry(work, SITE_DISPLACED) ? SITE_DISPLACED : SITE_OLD;
     return has_entry(work, *ret_entry) ? TAKE_FD(work) : -ENOENT;
 }
 
@@ -369,7 +370,7 @@ static void keep_time_of_last_pass(const struct site *site)
                         AT_SYMLINK_NOFOLLOW);
 }
 
-static int check_old(const struct site *site, int work, int old, struct err *err)
+static int check_old(const struct site *site, int work, int old, const char *entry, struct err *err)
 {
     _cleanup_(freep) char *changed = NULL;
     struct err why = {0};
@@ -385,9 +386,9 @@ static int check_old(const struct site *site, int work, int old, struct err *err
     return changed == NULL
                ? 0
                : err_set(err, -EBUSY,
-                         "%s/" SITE_OLD
-                         "%.200s has changed since the move: save what you need from it, and use --force",
-                         site->work, changed + 1);
+                         "%s/%s%.200s has changed since the %s: save what you need from it, and use --force",
+                         site->work, entry, changed + 1,
+                         site->move_id >= RESTORE_ID_MIN ? "restore" : "move");
 }
 
 /* ---- tasks ---- */
@@ -521,6 +522,7 @@ int site_refuse_only_copy(struct err *err)
 int site_check_old(struct site *site, struct err *err)
 {
     _cleanup_(closep) int work = -1, old = -1;
+    const char *entry;
 
     if (site_find(site, err) < 0)
         return -EIO;
@@ -529,13 +531,16 @@ int site_check_old(struct site *site, struct err *err)
     work = open_work(site, err);
     if (work < 0)
         return work;
-    old = site_open_at(work, SITE_OLD);
+    entry = site->move_id >= RESTORE_ID_MIN && has_entry(work, SITE_DISPLACED) ? SITE_DISPLACED : SITE_OLD;
+    old = site_open_at(work, entry);
     if (old < 0)
         return old == -ENOENT ? 0 : err_set(err, old, "cannot open its old copy: %s", strerror(-old));
-    return site->home_lacks_data ? site_refuse_only_copy(err) : check_old(site, work, old, err);
+    return site->home_lacks_data ? site_refuse_only_copy(err) : check_old(site, work, old, entry, err);
 }
 
 int site_purge(struct site *site, struct err *err)
 {
+    if (site->move_id >= RESTORE_ID_MIN)
+        return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD, SITE_DISPLACED), err);
     return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD, SITE_OLD_EMPTY), err);
 }

@@ -16,8 +16,7 @@
 #include "fleetd/worker/move/progress.h"
 #include "transfer/trees/scan.h"
 
-#define SITE_WORK_PREFIX    ".fleet-move-"
-#define SITE_RESTORE_ID_MIN UINT64_C(1000000000000) /* Far above the versions of a registry. */
+#define SITE_WORK_PREFIX ".fleet-move-"
 
 #define SITE_PARTIAL   "partial"
 #define SITE_COMPLETE  "complete"
@@ -33,6 +32,7 @@ struct site {
     bool home_lacks_data;          /* Of an old copy: the present home has no data of this name. */
     const struct strlist *units;   /* Those that move. */
     uint64_t mirror_id;            /* MoveTask.mirror_id */
+    uint64_t kept_id;              /* fleet-data installs what the restore with this id has kept. */
     const int *shadow;             /* A round sends this directory; NULL: the site has none. */
     const struct strlist *backlog; /* A round sends only these paths (path_list.h); NULL: it compares all. */
     bool is_vouched;               /* The home knows that only its units have removed files (condition.h). */

@@ -166,6 +166,34 @@ paths:
         204: {description: The move is cancelled.}
         409: {$ref: Failure, description: "The unit or one of the two machines has failed a check. Nothing has changed."}
 
+  /fleet/v1/restores:
+    post:
+      operationId: recordRestore
+      summary: Record that fleet-data has replaced the data of a unit's group
+      description: Needs feature level 15. It changes no home. The mirror goes on, but no failover uses its copy before the next round.
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [unit, id, machineID]
+          properties:
+            unit: {type: string}
+            id: {$ref: Count, description: "That of fleet-data install."}
+            machineID: {type: string, description: "The machine with the restored data."}
+            kept: {$ref: Strings, description: "What fleet-data kept prints on the home. GET /moves lists that copy until it is deleted."}
+            undoes: {$ref: Count, description: "The restore whose kept data is in place again."}
+      responses:
+        200:
+          description: The restore is recorded.
+          schema:
+            type: object
+            required: [settled]
+            properties:
+              settled: {type: boolean, description: "That machine is the undisputed home of all these units. Otherwise continue with POST /homes."}
+        409: {$ref: Failure, description: "The unit has no home, is being moved, or lacks one of the directories."}
+
   /fleet/v1/clean-moved:
     post:
       operationId: cleanMoved
@@ -181,6 +209,7 @@ paths:
             id: {$ref: Count}
             force: {type: boolean, description: "Delete the copy without a look at it and at the data of the present home."}
             displaced: {type: boolean, description: "Instead of the copy of the move id, delete the data that restores have displaced."}
+            dryRun: {type: boolean, description: "Make all checks, and delete nothing. Needs feature level 15: a leader before 3.3.0 ignores it, and deletes."}
       responses:
         200:
           description: The move is forgotten.
@@ -189,6 +218,7 @@ paths:
             properties:
               displaced: {$ref: Count, description: "The displaced copies that were deleted."}
               displacedOn: {$ref: Strings, description: "The host names of their machines."}
+              displacedCopies: {$ref: DisplacedCopies}
               machineRemoved: {type: boolean, description: "Nothing was deleted, because the machine is no member any more."}
               warnings: {$ref: Strings, description: "For people: the checks that an older machine has left out."}
         409: {$ref: Failure, description: "The move is not done, a home does not respond, or the deletion may lose data."}
@@ -229,6 +259,10 @@ paths:
                     replicated: {type: boolean, description: "The unit has ReplicatedState=yes."}
                     neededBy: {$ref: NeededBy, description: "Not for MayRead=data."}
                     targets: {$ref: Strings, description: "The IDs of up to 32 machines on which the unit fits. Not for MayRead=data."}
+                    restores:
+                      type: array
+                      description: The restores whose replaced data is kept, with its machine. Not for MayRead=data.
+                      items: {type: object, required: [id, machineID], properties: {id: {$ref: Count}, machineID: {type: string}}}
                     group:
                       type: object
                       description: The unit with all that are tied to it or use its data. A consistent copy must freeze them together.
@@ -272,6 +306,7 @@ paths:
             directories: {$ref: Strings, description: "Further data of the home to delete: see canCleanByName of an application."}
             force: {type: boolean, description: "Delete the data although another running application needs it."}
             displaced: {type: boolean, description: "Also delete the data that restores have displaced on other machines."}
+            dryRun: {type: boolean, description: "Make all checks, and delete nothing. Needs feature level 15: a leader before 3.3.0 ignores it, and deletes."}
       responses:
         200:
           description: What was deleted.
@@ -280,8 +315,10 @@ paths:
             properties:
               machineID: {type: string}
               directories: {$ref: Strings}
+              mirrors: {$ref: Strings, description: "Of a dry run: the IDs of the machines whose mirrors would end."}
               displaced: {$ref: Count, description: "The copies that restores had displaced."}
               displacedOn: {$ref: Strings, description: "The host names of their machines."}
+              displacedCopies: {$ref: DisplacedCopies}
               warnings: {$ref: Strings, description: "For people: the units that depend on the data."}
         409: {$ref: Failure, description: "The unit is started, another application needs the data, or the machine does not respond."}
         504: {$ref: Failure, description: "The outcome is unknown."}
@@ -372,6 +409,16 @@ components:
         pauseMs: {type: [integer, "null"], description: "Of the last round that froze the unit."}
         doneBytes: {$ref: Count, description: "Of the present round."}
         totalBytes: {$ref: Count}
+    DisplacedCopies:
+      type: array
+      description: The first 32 of these copies on each machine. Since 3.3.0.
+      items:
+        type: object
+        required: [machineID, path]
+        properties:
+          machineID: {type: string}
+          path: {type: string}
+          restoreID: {$ref: Count, description: "Absent if a move has displaced the data."}
     StateMove:
       type: object
       required: [id, unit, units, from, to, phase]
@@ -383,7 +430,8 @@ components:
         from: {type: string}
         to: {type: string}
         phase: {type: string, enum: [copying, stopping, installing, retiring, done, discarding, failed, kept], description: "kept: the machine in to has the copy of an earlier mirror."}
-        kind: {type: string, enum: [to-mirror, failover, revert], description: "revert: it installs a kept copy. Absent for a move that uses no mirror."}
+        kind: {type: string, enum: [to-mirror, failover, revert, restore], description: "revert: it installs a kept copy. restore: from keeps the data that a restore has replaced. Absent for a move that uses no mirror."}
+        restoreID: {$ref: Count, description: "Of a restore: the id in the names of its directories."}
         onTrial: {type: boolean, description: "The units return if one fails on the target. Absent once they are healthy there."}
         returnObstacle: {type: string, description: "For people: why the units cannot return yet."}
         undoes: {$ref: Count, description: "Of a return: the id of the move whose units have failed."}

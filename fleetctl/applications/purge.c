@@ -13,6 +13,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/verbs/clean.h"
 #include "fleetctl/verbs/move_state.h"
 #include "units/credentials/uses.h"
 #include "units/local_state/rules.h"
@@ -104,7 +105,7 @@ static char *describe_copy(struct ctl *ctl, const json_t *move)
     _cleanup_(freep) char *data = move_directories_text(move);
 
     return xasprintf("the %s of %s on %s", streq(ctl_api_text(move, "phase"), "kept") ? "mirror" : "old copy",
-                     data, ctl_hostname(ctl, move_state_keeper(move)));
+                     data, ctl_hostname(ctl, clean_keeper(move)));
 }
 
 static int read_moves(struct ctl *ctl, const char *resource, json_t **ret)
@@ -170,7 +171,7 @@ static void plan_application(struct ctl *ctl, const json_t *application, const j
     JSON_FOREACH (move, moves) {
         _cleanup_(freep) char *what = describe_copy(ctl, move);
 
-        if (move_state_has_copy(move) && find_mover(application, move) != NULL)
+        if (clean_has_copy(move) && find_mover(application, move) != NULL)
             print_line("%s %s %s", verb, has_only_own_data(application, move) ? "delete" : "keep", what);
     }
     JSON_FOREACH (credential, json_object_get(application, "credentials")) {
@@ -263,11 +264,11 @@ static bool delete_copies(struct ctl *ctl, const json_t *application, const json
     bool is_complete = true;
 
     JSON_FOREACH (move, moves) {
-        const char *unit = move_state_has_copy(move) ? find_mover(application, move) : NULL;
+        const char *unit = clean_has_copy(move) ? find_mover(application, move) : NULL;
         _cleanup_(freep) char *what = describe_copy(ctl, move);
 
-        if (unit == NULL || (has_only_own_data(application, move) &&
-                             move_state_clean_copy(ctl, unit, move, true) == CTL_EXIT_DONE))
+        if (unit == NULL ||
+            (has_only_own_data(application, move) && clean_copy(ctl, unit, move, true) == CTL_EXIT_DONE))
             continue;
         is_complete = is_complete && !has_only_own_data(application, move);
         print_line("Kept %s; to delete it: fleetctl clean --what=moved %s", what, unit);
@@ -293,7 +294,7 @@ static bool clean_unit(struct ctl *ctl, const json_t *list, const char *unit, co
         if (streq(ctl_api_text(data, "unit"), unit) && find_marked(list, data) != NULL &&
             !is_shared_with(list, data, cleaned) && !ctl_api_flag(data, "canClean"))
             json_array_append(names, json_object_get(data, "name"));
-    return move_state_delete(ctl, unit, json_array_size(names) > 0 ? names : NULL) == CTL_EXIT_DONE;
+    return clean_state(ctl, unit, json_array_size(names) > 0 ? names : NULL) == CTL_EXIT_DONE;
 }
 
 /* The cluster forgets a destroyed unit with its last data, also if that is deleted through another unit. */

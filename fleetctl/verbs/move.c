@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* move and clean: the two commands that change the home of a sticky unit. */
+/* move: changes the home of a sticky unit. */
 #include <config.h>
 
 #include <errno.h>
@@ -148,27 +148,4 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
     else
         r = move_state(ctl, name, json_string_value(json_array_get(ids, 0)));
     return url_comparison_after_restart(ctl, &names, r);
-}
-
-int verb_clean(struct ctl *ctl, const struct strlist *args)
-{
-    const char *what = ctl->options.what ?: "";
-    int worst = CTL_EXIT_DONE;
-
-    if (!streq(what, "state") && !streq(what, "moved"))
-        return ctl_usage("clean needs --what=state, which deletes the units' data, or --what=moved, which "
-                         "deletes the old copies of moves; for other resources use "
-                         "systemctl clean on the machine");
-    for (size_t i = 0; i < args->count; i++)
-        if (application_is_argument(args->items[i]))
-            return ctl_usage("%s is an application: name its units (see fleetctl list-data --all)",
-                             args->items[i]);
-    for (size_t i = 0; i < args->count; i++) {
-        _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[i]);
-        const int code =
-            streq(what, "moved") ? move_state_clean(ctl, name) : move_state_delete(ctl, name, NULL);
-
-        worst = code > worst ? code : worst;
-    }
-    return worst;
 }

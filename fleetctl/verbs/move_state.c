@@ -15,7 +15,6 @@
 #include "fleetctl/wait/start_watch.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
-#include "protocol/limits.h"
 #include "protocol/move_task.h"
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
@@ -47,12 +46,12 @@ char *move_directories_text(const json_t *reply)
     return strbuf_take(&text);
 }
 
-static bool is_in(const json_t *move, const char *phase)
+bool move_is_in(const json_t *move, const char *phase)
 {
     return streq(ctl_api_text(move, "phase"), phase);
 }
 
-static bool is_kind(const json_t *move, const char *kind)
+bool move_is_kind(const json_t *move, const char *kind)
 {
     return streq(ctl_api_text(move, "kind"), kind);
 }
@@ -95,24 +94,24 @@ static int poll_move(struct ctl *ctl, json_t *move, struct err *err)
     uint64_t phase_ms = begin_ms;
     int r = 0;
 
-    while (r == 0 && !is_in(move, "done") && !is_in(move, "failed")) {
+    while (r == 0 && !move_is_in(move, "done") && !move_is_in(move, "failed")) {
         _cleanup_(freep) char *phase = xstrdup(ctl_api_text(move, "phase"));
         const json_int_t pass = ctl_api_number(move, "pass");
 
-        if (is_in(move, "retiring") || is_in(move, "discarding")) {
-            if (now_ms() > phase_ms + (is_kind(move, "failover") ? ANSWER_MS : TIDYING_MS))
+        if (move_is_in(move, "retiring") || move_is_in(move, "discarding")) {
+            if (now_ms() > phase_ms + (move_is_kind(move, "failover") ? ANSWER_MS : TIDYING_MS))
                 break;
         } else if (ctl->options.deadline_ms > 0
                        ? now_ms() > begin_ms + ctl->options.deadline_ms
-                       : is_in(move, "installing") && now_ms() > phase_ms + OUTAGE_MS) {
+                       : move_is_in(move, "installing") && now_ms() > phase_ms + OUTAGE_MS) {
             return err_set(err, -ETIME, "it is still %s", ctl_api_text(move, "status"));
         }
-        if (!is_kind(move, "failover") || !is_in(move, "retiring"))
+        if (!move_is_kind(move, "failover") || !move_is_in(move, "retiring"))
             show(&progress, move);
         r = pause_ms(POLL_MS) ?: refresh(ctl, move, err);
-        if (!is_in(move, phase))
+        if (!move_is_in(move, phase))
             phase_ms = now_ms();
-        if (!is_in(move, phase) || ctl_api_number(move, "pass") > pass)
+        if (!move_is_in(move, phase) || ctl_api_number(move, "pass") > pass)
             progress.shown_ms = 0;
     }
     return r;
@@ -193,7 +192,7 @@ static int watch_trial(struct ctl *ctl, json_t *move, const char *from)
     r = follow(ctl, back);
     if (r != CTL_EXIT_DONE)
         return r;
-    if (!is_in(back, "done") && !is_in(back, "retiring"))
+    if (!move_is_in(back, "done") && !move_is_in(back, "retiring"))
         return ctl_error("The return has failed: %s", ctl_api_text(back, "reason"));
     (void)wait_for_starts(ctl, back, false);
     print_error("The move has failed: %s has its home on %s again, with all data", ctl_api_text(move, "unit"),
@@ -205,19 +204,19 @@ static int watch_trial(struct ctl *ctl, json_t *move, const char *from)
 static int report_end(struct ctl *ctl, const json_t *move, const char *from, const char *to)
 {
     const char *unit = ctl_api_text(move, "unit"), *reason = ctl_api_text(move, "reason");
-    const bool is_aside = is_in(move, "done") && reason[0] == '\0';
+    const bool is_aside = move_is_in(move, "done") && reason[0] == '\0';
     _cleanup_(json_decrefp) json_t *trial = json_deep_copy(move);
     int code;
 
-    if (is_in(move, "failed")) /* The move may have stopped the units. */
+    if (move_is_in(move, "failed")) /* The move may have stopped the units. */
         (void)wait_for_starts(ctl, move, false);
-    if (!is_in(move, "done") && !is_in(move, "retiring"))
+    if (!move_is_in(move, "done") && !move_is_in(move, "retiring"))
         return ctl_error("Error moving %s, whose state stays on %s: %s", unit, from, reason);
-    print_line("Unit %s has its home on %s%s%s", unit, to, is_kind(move, "failover") ? ": " : "",
+    print_line("Unit %s has its home on %s%s%s", unit, to, move_is_kind(move, "failover") ? ": " : "",
                ctl_api_text(move, "loss"));
-    if (is_kind(move, "revert") && ctl_api_text(move, "remark")[0] != '\0')
+    if (move_is_kind(move, "revert") && ctl_api_text(move, "remark")[0] != '\0')
         print_warning("%s", ctl_api_text(move, "remark"));
-    if (is_kind(move, "failover") || is_kind(move, "revert")) {
+    if (move_is_kind(move, "failover") || move_is_kind(move, "revert")) {
         if (ctl_machine(ctl, ctl_api_text(move, "from")) != NULL)
             print_line("The old data stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
         else
@@ -236,7 +235,7 @@ static int report_end(struct ctl *ctl, const json_t *move, const char *from, con
             ctl_machine_argument(ctl, ctl_api_text(move, "from")));
         return CTL_EXIT_NOT_ACTIVE;
     }
-    if (code == CTL_EXIT_DONE && is_aside && is_kind(move, "to-mirror"))
+    if (code == CTL_EXIT_DONE && is_aside && move_is_kind(move, "to-mirror"))
         print_line("Its mirror is on %s %s", from,
                    ctl->options.with_state ? "until another machine has a copy" : "now");
     else if (code == CTL_EXIT_DONE && is_aside)
@@ -265,7 +264,7 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
     r = ctl_api_call(ctl->api, "POST", "moves", body, MOVE_CHECKS_MS, &move, &err);
     if (r < 0)
         return move_fail(ctl, &err, r, "moving", unit);
-    if (ctl->options.kept != NULL && !is_kind(move, "revert"))
+    if (ctl->options.kept != NULL && !move_is_kind(move, "revert"))
         return ctl_error("--kept needs a leader with fleet 3.2 or newer");
     json_object_update(moved, json_object_get(move, "units"));
     if (only_check && !ctl->options.dry_run)
@@ -275,11 +274,11 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
     data = move_directories_text(move);
     JSON_FOREACH (warning, json_object_get(move, "warnings"))
         print_warning("%s", json_string_value(warning) ?: "");
-    if (is_kind(move, "failover"))
+    if (move_is_kind(move, "failover"))
         print_line("Unit %s %s from %s to the copy of %s on %s: %s", unit,
                    only_check ? "would fail over" : "is failing over", from, data, to,
                    ctl_api_text(move, "loss"));
-    else if (is_kind(move, "revert"))
+    else if (move_is_kind(move, "revert"))
         print_line("Unit %s %s from %s to the kept copy of %s on %s, without what it has written since", unit,
                    only_check ? "would move" : "is moving", from, data, to);
     else
@@ -349,108 +348,8 @@ int move_state_cancel(struct ctl *ctl, const char *unit)
     if (r < 0)
         return ctl_fail(&err, r, "Error waiting for %s", unit);
     JSON_FOREACH (move, json_object_get(reply, "moves"))
-        if (ctl_api_number(move, "id") > ctl_api_number(latest, "id") && !is_in(move, "kept"))
+        if (ctl_api_number(move, "id") > ctl_api_number(latest, "id") && !move_is_in(move, "kept") &&
+            !move_is_kind(move, "restore"))
             latest = (json_t *)move;
     return latest == NULL ? CTL_EXIT_DONE : follow(ctl, latest) ?: wait_for_starts(ctl, latest, false);
-}
-
-bool move_state_has_copy(const json_t *move)
-{
-    return !is_in(move, "failed") && !is_in(move, "discarding") &&
-           !(is_kind(move, "to-mirror") && is_in(move, "done") && ctl_api_text(move, "reason")[0] == '\0');
-}
-
-const char *move_state_keeper(const json_t *move)
-{
-    return ctl_api_text(move, is_in(move, "kept") ? "to" : "from");
-}
-
-int move_state_clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force)
-{
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:I, s:b}", "unit", unit, "id",
-                                                     ctl_api_number(move, "id"), "force", force),
-                                   *reply = NULL;
-    _cleanup_(freep) char *from = ctl_machine_name(ctl, move_state_keeper(move), NULL),
-                          *data = move_directories_text(move);
-    struct err err = {0};
-    const int r = ctl_api_call(ctl->api, "POST", "clean-moved", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
-    const char *reason =
-        ctl_api_flag(reply, "machineRemoved") ? "that machine was removed" : ctl_api_text(move, "reason");
-
-    if (r < 0)
-        return move_fail(ctl, &err, r, "cleaning", unit);
-    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
-        print_warning("%s", json_string_value(warning) ?: "");
-    if (reason[0] != '\0')
-        return ctl_error("An old copy of %s may be left on %s, and fleet has forgotten it now: %s", data,
-                         from, reason);
-    print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
-    return CTL_EXIT_DONE;
-}
-
-static void print_cleaned(const char *unit, const json_t *reply)
-{
-    const json_int_t count = ctl_api_number(reply, "displaced");
-    _cleanup_(strbuf_done) struct strbuf hosts = {0};
-
-    JSON_FOREACH (host, json_object_get(reply, "displacedOn"))
-        strbuf_addf(&hosts, "%s%s", hosts.size > 0 ? ", " : " on ", json_string_value(host) ?: "");
-    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
-        print_warning("%s", json_string_value(warning) ?: "");
-    if (count > 0)
-        print_line("Unit %s cleaned%s: deleted %" JSON_INTEGER_FORMAT
-                   " earlier cop%s that a restore or move had displaced",
-                   unit, hosts.text ?: "", count, count == 1 ? "y" : "ies");
-}
-
-int move_state_clean(struct ctl *ctl, const char *unit)
-{
-    _cleanup_(json_decrefp) json_t *reply = NULL, *cleaned = NULL,
-                                   *body = json_pack("{s:s, s:b}", "unit", unit, "displaced", true);
-    struct err err = {0};
-    int r = ctl_api_query(ctl->api, "moves?unit=", unit, &reply, &err);
-    int worst = CTL_EXIT_DONE;
-    bool has_copy = false;
-
-    if (r < 0)
-        return move_fail(ctl, &err, r, "cleaning", unit);
-    JSON_FOREACH (move, json_object_get(reply, "moves"))
-        if (move_state_has_copy(move)) {
-            has_copy = true;
-            worst = move_state_clean_copy(ctl, unit, move, ctl->options.force) ?: worst;
-        }
-    if (worst != CTL_EXIT_DONE)
-        return worst;
-    r = ctl_api_call(ctl->api, "POST", "clean-moved", body, API_ORDER_WAIT_MS_MAX, &cleaned, &err);
-    if (r < 0 && r != -ENOENT) /* An older leader looks for a move. */
-        return move_fail(ctl, &err, r, "cleaning", unit);
-    print_cleaned(unit, cleaned);
-    if (!has_copy && ctl_api_number(cleaned, "displaced") == 0)
-        print_line("No move has left an old copy of %s", unit);
-    return CTL_EXIT_DONE;
-}
-
-int move_state_delete(struct ctl *ctl, const char *unit, json_t *further)
-{
-    _cleanup_(freep) char *legend = NULL, *paths = NULL;
-    _cleanup_(json_decrefp)
-        json_t *body = json_pack("{s:s, s:b, s:O*, s:o*}", "unit", unit, "displaced", true, "directories",
-                                 further, "force", ctl->options.force ? json_true() : NULL),
-               *reply = NULL;
-    struct err err = {0};
-    const int r = ctl_api_call(ctl->api, "POST", "clean", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
-
-    if (r < 0)
-        return move_fail(ctl, &err, r, "cleaning", unit);
-    legend = ctl_machine_name(ctl, ctl_api_text(reply, "machineID"), NULL);
-    paths = move_directories_text(reply);
-    if (paths[0] != '\0')
-        print_line("Unit %s cleaned on %s: deleted %s", unit, legend, paths);
-    else
-        print_line(
-            "Unit %s has no home any more; nothing was deleted on %s, because no StateDirectory= is known",
-            unit, legend);
-    print_cleaned(unit, reply);
-    fflush(stdout);
-    return CTL_EXIT_DONE;
 }

@@ -8,16 +8,6 @@
 /* 'machine_id' is NULL if the leader chooses. */
 int move_state(struct ctl *ctl, const char *unit, const char *machine_id);
 int move_state_cancel(struct ctl *ctl, const char *unit);
-int move_state_clean(struct ctl *ctl, const char *unit);
-
-/* For an item of GET /moves: whether it has left an old copy, the id of the machine with that copy, and its
- * deletion. */
-bool move_state_has_copy(const json_t *move);
-const char *move_state_keeper(const json_t *move);
-int move_state_clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force);
-
-/* Deletes the unit's data on its home, and the 'further' data that the home has not recorded (or NULL). */
-int move_state_delete(struct ctl *ctl, const char *unit, json_t *further);
 
 /* Moves all units that have their home on these machines, or only checks that it can. 'moved' is an object
  * that gets their names as keys. */
@@ -25,5 +15,8 @@ int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, 
 
 /* Prints the error of a request about a unit. */
 int move_fail(const struct ctl *ctl, const struct err *err, int r, const char *action, const char *name);
+/* For an item of GET /moves. */
+bool move_is_in(const json_t *move, const char *phase);
+bool move_is_kind(const json_t *move, const char *kind);
 /* Returns the reply's "directories" as one text, which the caller owns. */
 char *move_directories_text(const json_t *reply);

@@ -31,6 +31,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/move/mirrors.c fleetd/api/move/mirrors.h \
 	fleetd/api/move/moves.c \
 	fleetd/api/move/old_copy.c \
+	fleetd/api/move/restores.c \
 	fleetd/api/move/request.c fleetd/api/move/request.h \
 	fleetd/api/reboots/change.c \
 	fleetd/api/reboots/list.c fleetd/api/reboots/list.h \

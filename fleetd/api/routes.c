@@ -182,6 +182,8 @@ static const struct route routes[] = {
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_moves_get, SCOPE_NONE},
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_moves_post, NULL, SCOPE_NONE}},
      .work_ms = MOVE_CHECKS_MS},
+    {"restores", COLLECTION,
+     .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_restores_post, NULL, SCOPE_NONE}}},
     {"clean-moved", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_ORDER, api_clean_moved_begin, api_clean_moved_ask,
                   SCOPE_NONE}}},

@@ -53,6 +53,7 @@ api_begin api_clean_begin;
 api_step api_clean_ask;
 api_step api_moves_get;
 api_begin api_moves_post;
+api_begin api_restores_post;
 api_begin api_clean_moved_begin;
 api_step api_clean_moved_ask;
 

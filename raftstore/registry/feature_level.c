@@ -52,7 +52,7 @@ static const struct feature_level levels[] = {
             "rollouts that judge published URLs, the record of releases, the rollback of an application; "
             "Compose services that get a schedule or replicas; the next machine after a failed move; "
             "AllPorts= and WaitsFor=; Publish=tcp://; "
-            "placement by devices"},
+            "placement by devices; the record of a restore, and clean --dry-run"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -88,6 +88,8 @@ static unsigned level_of_change(const Fleet__MachineChange *change)
 
 static unsigned level_of_move(const Fleet__ChangeMove *move)
 {
+    if (move->kind == MOVE_RESTORE)
+        return FEATURE_LEVEL_RESTORES;
     if (move->kind == MOVE_SWITCHOVER || move->kind == MOVE_REVERT || move->n_trial > 0 || move->ends_trial ||
         move->digest != 0 || move->undoes != 0 || move->is_newer || move->remark[0] != '\0' ||
         move->outage_tag != 0)

@@ -176,6 +176,8 @@
 #define FEATURE_LEVEL_ARRIVALS 15u
 /* Machines report the devices that units name, and a unit is placed where its devices are. */
 #define FEATURE_LEVEL_DEVICES 15u
+/* The record of a restore (MOVE_RESTORE), and HostRequest.is_dry_run. */
+#define FEATURE_LEVEL_RESTORES 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "protocol/pipe.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/state.h"
 #include "units/timer.h"
@@ -26,6 +27,16 @@ const char *run_result_to_string(enum run_result result)
 
     assert(result < RUN_RESULT_COUNT);
     return names[result];
+}
+
+bool registry_job_has_pipe(const struct registry_unit *job)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(job->content);
+
+    UNIT_OPTION_FOREACH (option, file, "Unit", "Requires")
+        if (str_has_prefix(option->value, PIPE_ONCE_UNIT_PREFIX))
+            return true;
+    return false;
 }
 
 const struct registry_run *registry_last_run(const struct registry_unit *unit)

@@ -85,3 +85,6 @@ const struct registry_run *registry_last_run(const struct registry_unit *unit);
 const struct registry_run *registry_run(const struct registry_unit *unit, uint32_t number);
 const struct registry_run *registry_run_of(const struct registry_unit *unit,
                                            const uint8_t invocation[INVOCATION_SIZE]);
+
+/* Whether "run --pipe" has made the job. It parses the unit file. */
+bool registry_job_has_pipe(const struct registry_unit *job);

@@ -406,7 +406,7 @@ void registry_restore_tied_leases(struct registry *registry); /* Called after a 
 void registry_unit_update_lease(const struct registry *registry, struct registry_unit *unit);
 void registry_unit_set_tied_lease(struct registry *registry, const char *name, bool has_lease);
 
-/* ---- moves.c, move_changes.c, mirrors.c ---- */
+/* ---- moves.c, move_changes.c, mirrors.c, restores.c ---- */
 
 void registry_move_add(struct registry *registry, struct registry_move *move); /* Takes it over. */
 void registry_move_forget(struct registry *registry, struct registry_move *move);
@@ -432,6 +432,10 @@ void registry_mirrors_note_success(struct registry *registry, const struct regis
 /* The machine is lost, or has returned. */
 void registry_mirrors_forget_outage(struct registry *registry, const char *home_id);
 int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMove *command);
+int registry_apply_restore(struct registry *registry, const Fleet__ChangeMove *command);
+/* The machine has deleted what restores had replaced of these directories. */
+void registry_restores_sweep(struct registry *registry, const char *machine_id,
+                             const struct strlist *directories);
 
 section_writer registry_write_moves;
 section_reader registry_restore_move;

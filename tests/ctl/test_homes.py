@@ -41,3 +41,42 @@ def test_clean_says_what_it_has_deleted(b: Bench) -> None:
                                       "displaced": 2, "displacedOn": ["a", "b"]})
     b.expect(["clean", "--what=state", "web", "db"], 1,
              [": deleted /var/lib/db, /var/lib/db-log", "cleaned on a, b: deleted 2 earlier"], ["web.service is started"])
+
+
+RESTORE = {"id": 7, "kind": "restore", "restoreID": 1800000000001, "phase": "done", "from": ONE, "to": ONE, "directories": ["db"]}
+
+
+def displaced(*ids: int) -> dict[str, object]:
+    copies = [{"machineID": ONE, "path": f"/var/lib/{id}", "restoreID": id} for id in ids]
+    return {"displaced": len(ids), "displacedCopies": copies}
+
+
+def deletions(b: Bench) -> list[dict[str, object]]:
+    bodies = [request[3] for path in ("/clean", "/clean-moved") for request in b.fake.requests("POST", path)]
+    return [body for body in bodies if not body.get("dryRun")]
+
+
+def test_a_dry_run_of_clean_lists_each_copy_once(b: Bench) -> None:
+    b.fake.on("GET", "/level", times=1, json={"level": 14})
+    b.expect(["clean", "--what=state", "--dry-run", "db"], 1, "", ["until all hosts run fleet 3.3.0"])
+    b.fake.on("GET", "/level", json={"level": 15})
+    b.fake.on("GET", "/moves", json={"moves": [RESTORE, RESTORE | {"id": 9, "kind": None, "restoreID": None}]})
+    b.fake.on("POST", "/clean-moved", json=displaced(1800000000001))
+    said = b.expect(["clean", "--what=moved", "--dry-run", "db"], 0,
+                    ["Would delete .fleet-move-1800000000001-* on", "a restore has replaced", ".fleet-move-9-* on"], None)[1]
+    assert len(said.splitlines()) == 2, said
+    b.fake.on("POST", "/clean", json={"machineID": ONE, "directories": ["db"], "mirrors": [ONE]} | displaced(1800000000001))
+    b.expect(["clean", "--what=state", "--dry-run", "db"], 0,
+             ["Would delete /var/lib/db on", "the mirror's copy on", "Would delete /var/lib/1800000000001 on"], None)
+    assert not deletions(b)
+
+
+def test_clean_leaves_a_restores_data_that_no_warning_has_named(b: Bench) -> None:
+    b.fake.on("GET", "/level", json={"level": 15})
+    b.fake.on("GET", "/moves", times=2, json={"moves": [RESTORE]})
+    b.fake.on("POST", "/clean-moved", json=displaced(1800000000000))
+    b.expect(["clean", "--what=moved", "--dry-run", "db"], 0, ["Would keep /var/lib/1800000000000 on"], ["a second command"])
+    b.expect(["clean", "--what=moved", "db"], 0, ["deleted the old copy", "Kept /var/lib/1800000000000 on"], ["a second command"])
+    assert [body.get("id") for body in deletions(b)] == [7]
+    b.fake.on("GET", "/moves", json={"moves": []})
+    b.expect(["clean", "--what=moved", "db"], 0, ["deleted 1 earlier copy"], None)

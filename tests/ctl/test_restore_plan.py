@@ -26,9 +26,12 @@ def snapshot($tag): .snapshots[] | select(any(.tags[]; . == $tag));
 def second($changes): .snapshots += [snapshot("database=shop") + {id: "22222222"} + $changes];
 def wanted($state): (.files[] | select(.unit == "shop-web.service").dstate) = $state;
 def uploads: unit("blog-web").application = "postgres" | .named[].units += ["blog-web.service"];
+def kept_on($host): unit("shop-web").restores = [{id: 1800000000000, machineID: id_of($host)}] | del(.snapshots) | state(""; "")
+    | .kept = [kept_queries as $query | select($query[0] == id_of($host)) | {machine: $query[0], name: "shop"}];
 def needs: unit("blog-web").neededBy = [{unit: "shop-web.service", application: "shop"}];
 """
 OLD = 'del(snapshot("dump"))'
+UNDO = "--undo=1800000000000 --replace shop/"
 LATER = 'time: "2027-01-02T03:00:00Z"'
 
 # The arguments, a change, and a pattern for the plan. An error is its last line, behind "!".
@@ -85,6 +88,13 @@ PLANS = [
     ("--lost shop/", 'lose | directory("blog-web"; "shop/a") | move("blog-web"; "node3")', "on node2"),
     ("--lost --machine=node2 shop/", 'lose | directory("postgres-etcd@3"; "shop/a")', "!.*etcd@3.service would have data"),
     ("--lost --allow-empty --machine=node2", 'lose | directory("blog-web"; "shop")', "!.*the same name"),
+    (UNDO, 'kept_on("node1")', "^shop-web.service on node1:\n  /var/lib/shop as it was"),
+    (UNDO, 'kept_on("node2")', "^shop-web.service on node2, after a move from node1:\n  /var/lib/shop as it was"),
+    (UNDO, 'unit("shop-web").group.directories += ["logs"] | kept_on("node2")', "logs has no kept data, and stays as it is"),
+    (f"{UNDO} --machine=node2", 'kept_on("node2")', "^shop-web.service on node2:\n  /var/lib/shop as it was"),
+    (f"{UNDO} --machine=node3", 'kept_on("node2")', "!.* on node2. To start there with only that data: --machine=node2"),
+    (UNDO, 'state("node2"; "lost") | kept_on("node2")', "!.* on node2, which is lost"),
+    (UNDO, "del(.snapshots)", "!.*has kept no data.* clean --what=moved --dry-run shop-web.service"),
 ]
 
 
@@ -115,3 +125,11 @@ def test_restore_sees_changes_during_the_download(b: Bench) -> None:
             (".", 'state("node1"; "ready")', 1, "node1 is back"), (".", 'directory("postgres-etcd@3"; "shop")', 1, "same name")):
         group = plan(b, "--lost --machine=node2 shop/", f"lose | {before} | ({after}) as $now | plan.groups[0] | renewed($now)")
         assert len(group["launched"]) == launched and re.search(error, "".join(group["errors"])), (after, group)
+
+
+def test_backups_have_a_row_for_each_unit_and_snapshot(b: Bench) -> None:
+    rows = plan(b, "", 'second({hostname: "fleet-ab", time: "2027-01-02T04:00:00+01:00"}) | backups(.)')
+    assert [(row["snapshot"], row["directories"], row["database"]) for row in rows if row["name"] == "shop-web.service"] == [
+        ("49a7d306", ["shop"], "")]
+    own, other = (row for row in rows if row["database"] == "shop")
+    assert own["ownCluster"] and (other["ownCluster"], other["clusterID"], other["time"]) == (False, "ab", 1798858800000), rows

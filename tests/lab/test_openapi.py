@@ -71,7 +71,8 @@ fleetctl run --wait --machine=node1 -p MayClaim=slot sh /root/claim
 api PUT /fleet/v1/units/a.service '{"options": [{"section": "X-Fleet", "name": "Scheduler", "value": "own"}]}'
 api POST /fleet/v1/placements '{"index": 1, "scheduler": "own", "placements": [{"unit": "a.service", "machine": "node2"}]}'
 api DELETE /fleet/v1/units/a.service
-fleetctl move db && fleetctl clean --what=moved db
+fleetctl move db && fleetctl clean --what=moved --dry-run db && fleetctl clean --what=moved db
+api POST /fleet/v1/restores '{"unit": "db.service", "id": 1000000000000, "machineID": "'$(cat /etc/machine-id)'"}'
 fleetctl stop db && fleetctl move --empty db && fleetctl clean --what=state db && fleetctl destroy db
 fleetctl cordon node2 node3 && fleetctl scale web@=8 && fleetctl uncordon node2 node3 && fleetctl rebalance
 fleetctl destroy web@ && fleetctl remove-credential password

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 import subprocess
@@ -10,12 +11,15 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from time import monotonic
+from typing import Any
 
 import updates
 from fleet import Cluster
 from lab import Host, wait_until
 from pages import example
 from test_backup_addon import QUICK, REPOSITORY, add_backup, configure, copies, lose, notices, set_up_vault, snapshots
+from test_mirrors import problem
 from test_postgres import prepare_host
 from test_versions import unpack
 from testing import Needs, lab_test
@@ -283,10 +287,17 @@ def test_postgres_returns_from_dumps_on_new_hosts(cluster: Cluster) -> None:
 
 # ---- directories, and the job ----
 
+# The unit's stop lasts while its host has /run/hold.
+HOLDS = """[Service]
+Type=exec
+StateDirectory=db
+ExecStart=sleep infinity
+ExecStop=sh -c 'while test -e /run/hold; do sleep 0.2; done'
+"""
+
+
 def set_up_notes(cluster: Cluster) -> None:
-    """The unit's stop lasts while its host has /run/hold."""
-    cluster.hosts[0].write("/root/notes/db.service", "[Service]\nType=exec\nDynamicUser=yes\nStateDirectory=db\n"
-                           "ExecStart=sleep infinity\nExecStop=sh -c 'while test -e /run/hold; do sleep 0.2; done'\n" + QUICK)
+    cluster.hosts[0].write("/root/notes/db.service", HOLDS + "DynamicUser=yes\n" + QUICK)
     shell(cluster, "fleetctl apply notes/; fleetctl apply --as=copy notes/")
     note(cluster, "db", "saved")
 
@@ -373,6 +384,136 @@ def test_undo_from_and_interruptions(cluster: Cluster) -> None:
     end_the_client(cluster)
     end_the_job(cluster)
     rename(cluster)
+
+
+# ---- a mirrored unit ----
+
+MIRRORED = "MirrorIntervalSec=2s\nFailoverMaxLossSec=2min\nFailoverDelaySec=0\n"
+UNRECORDED = "1000000000000"
+CLEAN = "fleetctl clean --what=moved db"
+
+
+def listed(cluster: Cluster, command: str) -> list[dict[str, Any]]:
+    return json.loads(shell(cluster, f"fleetctl {command} -o json 2>/dev/null"))
+
+
+def wait_protected(cluster: Cluster) -> str:
+    """Returns the mirror's host, when it has all writes."""
+    began = monotonic()
+    [mirror] = wait_until(lambda: listed(cluster, "list-mirrors db"), 120, "a round", accept=lambda rows: (
+        (rows[0]["state"], rows[0]["failover"]) == ("ready", "automatic") and rows[0]["ageSeconds"] < monotonic() - began - 1))
+    return mirror["mirror"]
+
+
+def restore_and_fail_over(cluster: Cluster) -> None:
+    [home], mirror, before = cluster.where_truly("db.service"), wait_protected(cluster), set(copies(cluster))
+    *_, backup = listed(cluster, "list-backups db")
+    assert backup["directories"] == ["db"] and backup["snapshot"] in shell(cluster, "fleetctl list-backups notes/")
+    assert "no snapshot of absent" in shell(cluster, "fleetctl list-backups absent")
+    note(cluster, "db", "later")
+    output = shell(cluster, f"fleetctl restore --replace --snapshot={backup['snapshot']} db")
+    assert wait_protected(cluster) == mirror
+    [kept] = set(copies(cluster)) - before
+    name = Path(kept).name.removesuffix("db")
+    assert name in problem(cluster, "old-data-kept") and "copies" not in problem(cluster, "old-data-kept")
+
+    home.power_cut()
+    wait_until(lambda: note(cluster, "db") == "saved", 120, "the failover to the restored data")
+    [command] = re.findall("fleetctl restore --undo.*", output)
+    assert f"on {home.name}, which is" in shell(cluster, command, 1)
+    home.boot()
+    wait_until(lambda: "all 2 copies" in problem(cluster, "old-data-kept"), 120, "the copy of the failover")
+    assert name in problem(cluster, "old-data-kept")
+    wait_protected(cluster)
+    assert f"on {home.name}, after a move" in shell(cluster, command)
+    assert note(cluster, "db") == "later" and cluster.where_truly("db.service") == [home]
+    wait_protected(cluster)
+
+
+def clean_what_the_warning_lists(cluster: Cluster) -> None:
+    def ids(text: object) -> set[str]:
+        return set(re.findall(r"\.fleet-move-(\d+)-", str(text)))
+
+    [home] = cluster.where_truly("db.service")
+    shell(cluster, "fleetctl stop db")
+    restore_without_record(home)
+    shell(cluster, "fleetctl start db")
+    before, warned = ids(copies(cluster)), ids(problem(cluster, "old-data-kept"))
+    output = shell(cluster, f"{CLEAN} --dry-run")
+    assert ids(re.findall("Would delete.*", output)) == warned and ids(copies(cluster)) == before, output
+    assert ids(re.findall("Kept.*", shell(cluster, CLEAN))) == {UNRECORDED}
+    assert before - ids(copies(cluster)) == warned
+    wait_until(lambda: not problem(cluster, "old-data-kept"), 30, "the warning to end")
+    assert "deleted 1 earlier copy" in shell(cluster, CLEAN) and len(ids(copies(cluster))) == 1
+
+
+def restore_without_record(home: Host) -> None:
+    home.run(["fleet-data", "stage", f"--id={UNRECORDED}", "db", "--", "sh", "-c", "printf other >state/db/note"])
+    home.run(["fleet-data", "install", f"--id={UNRECORDED}", "db"])
+
+
+def restore_vanished_data(cluster: Cluster) -> None:
+    """The mirror has the only copy of the last note."""
+    [home] = cluster.where_truly("db.service")
+    note(cluster, "db", "last")
+    wait_protected(cluster)
+    shell(cluster, "fleetctl stop db")
+    home.run(["sh", "-c", "rm /var/lib/db/*"])
+    shell(cluster, "fleetctl restore db; fleetctl start db")
+    assert note(cluster, "db") == "saved"
+    [command] = wait_until(lambda: re.findall(r"fleetctl move \S+ --kept=\d+", problem(cluster, "old-data-kept"))[:1],
+                           120, "the warning")
+    wait_protected(cluster)
+    shell(cluster, command)
+    assert note(cluster, "db") == "last"
+
+
+def fail_without_a_client(cluster: Cluster) -> None:
+    def problems() -> list[str]:
+        return [item["kind"] for item in json.loads(shell(cluster, "fleetctl status -o json || true"))["problems"]
+                if item["kind"] != "old-data-kept"]
+
+    def jobs() -> list[str]:
+        return [item["unit"] for item in listed(cluster, "list-unit-files")
+                if item["unit"].startswith(("run-", "backup-restore-")) and item["result"] == ""]
+
+    [home] = cluster.where_truly("db.service")
+    home.run(["systemd-run", "--unit=holder", "-pType=exec", "sh", "-c", "exec sleep infinity >>/var/lib/db/held"])
+    for signal in ("INT", "KILL"):
+        with held_restore(cluster, "fleetctl restore") as (client, _):
+            shell(cluster, f"kill -{signal} $(cat /run/client)")
+            client.communicate(timeout=60)
+        wait_until(lambda: not jobs(), 120, "the end of the jobs")
+        wait_until(problems, 60, "one problem", accept=lambda kinds: kinds == ["notice-error"])
+        shell(cluster, "fleetctl start db")
+    home.systemctl("stop", "holder")
+    follow(cluster, notices(cluster)["db restore"]["text"], "to complete it")
+    wait_until(problems, 60, "the end of the problem", accept=lambda kinds: not kinds)
+
+
+def delete_the_state(cluster: Cluster) -> None:
+    shell(cluster, "fleetctl stop db")
+    before, output = copies(cluster), shell(cluster, "fleetctl clean --what=state --dry-run db")
+    assert all(words in output for words in ("/var/lib/db on", "the mirror's copy", "a restore has replaced")), output
+    assert copies(cluster) == before and listed(cluster, "list-data db")
+    shell(cluster, "fleetctl clean --what=state db")
+    wait_until(lambda: "restore" not in problem(cluster, "old-data-kept"), 30, "the end of the restores' records")
+
+
+@lab_test(tier="long", topic="streams", conf={"agent_ttl": "10s"})
+def test_a_restore_of_a_mirrored_unit(cluster: Cluster) -> None:
+    set_up_vault(cluster)
+    cluster.wait_voters(3)
+    cluster.hosts[0].write("/root/notes/db.service", HOLDS + "TimeoutStopSec=20\n" + QUICK + MIRRORED)
+    shell(cluster, "fleetctl apply notes/")
+    note(cluster, "db", "saved")
+    add_backup(cluster)
+    shell(cluster, SAVE)
+    restore_and_fail_over(cluster)
+    clean_what_the_warning_lists(cluster)
+    restore_vanished_data(cluster)
+    fail_without_a_client(cluster)
+    delete_the_state(cluster)
 
 
 # ---- a user's own server ----

@@ -161,6 +161,28 @@ int condition_replace_data(int (*task)(struct site *, struct err *), struct site
     return r;
 }
 
+static bool is_older(const struct inventories *all, const char *id, const struct site *site)
+{
+    _cleanup_(inventory_done) struct inventory inventory = inventory_open(all, strtoull(id, NULL, 10), site);
+
+    return inventory_judge(&inventory, NULL) != 0;
+}
+
+int condition_restore_data(int (*task)(struct site *, struct err *), struct site *site, struct err *err)
+{
+    _cleanup_(inventories_done) struct inventories all = lock_site(site, false);
+    _cleanup_(strlist_done) struct strlist spare = {0};
+    int r;
+
+    for (size_t i = 0; i < all.ids.count; i++)
+        if (!is_older(&all, all.ids.items[i], site))
+            strlist_add(&spare, all.ids.items[i]);
+    r = task(site, err);
+    for (size_t i = 0; i < spare.count && r == 0; i++)
+        accept_data(&all, strtoull(spare.items[i], NULL, 10), site);
+    return r;
+}
+
 static void forget(int root, const char *key, const char *id)
 {
     _cleanup_(inventories_done) struct inventories all = inventories_lock(key, false);

@@ -422,19 +422,25 @@ static void forget_home(uint64_t id)
         (void)unlink(found.gl_pathv[i]);
 }
 
-int slots_delete(struct site *sites, size_t count, struct err *err)
+int slots_check_spare(struct site *sites, size_t count, struct err *err)
 {
-    const uint64_t id = sites[0].mirror_id;
-
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(closep) int work = site_find(&sites[i], err) < 0 ? -EIO : site_find_work(&sites[i], id);
+        _cleanup_(closep) int work =
+            site_find(&sites[i], err) < 0 ? -EIO : site_find_work(&sites[i], sites[i].mirror_id);
 
         if (work == -EIO)
             return site_blame(&sites[i], work, err);
         if (sites[i].home_lacks_data && (site_has_entries(work, "0") || site_has_entries(work, "1")))
             return site_blame(&sites[i], site_refuse_only_copy(err), err);
     }
-    if (record_remove(id, err) < 0)
+    return 0;
+}
+
+int slots_delete(struct site *sites, size_t count, struct err *err)
+{
+    const uint64_t id = sites[0].mirror_id;
+
+    if (slots_check_spare(sites, count, err) < 0 || record_remove(id, err) < 0)
         return -EIO;
     forget_home(id);
     for (size_t i = 0; i < count; i++)

@@ -81,6 +81,9 @@ int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err
 /* Deletes the shadows, too. */
 int slots_delete(struct site *sites, size_t count, struct err *err);
 
+/* Locates the sites, and fails if slots_delete() would delete the only copy of one. */
+int slots_check_spare(struct site *sites, size_t count, struct err *err);
+
 /* The old home of a move to the mirror becomes the mirror, and its data the complete slot. */
 int slots_adopt(struct site *sites, size_t count, struct err *err);
 

@@ -15,6 +15,7 @@ def group_facts($in):
     .group as $group | .machineID as $home | ($home | machine($in).state) as $state
     | ($in.data | map(select(.name | IN($group.units[])))) as $members
     | {$home, hostname, $state, $members,
+       keeper: [$members[].restores[]? | select((.id | tostring) == $in.options.undo).machineID][0],
        active: [$in.states[] | select(.machine == $home and $state != "lost" and (.unit | IN($members[].name)))
                 | select(.active | IN("active", "activating", "reloading")).unit],
        launched: [$in.files[] | select((.unit | IN($group.units[])) and (.global | not) and is_to_run($in)).unit],
@@ -35,18 +36,25 @@ def named_machine($in):
     | $in.machines | map(select(.state == "ready" and (.hostname == $name or (.machine | startswith($name)))))
     | if length == 1 then .[0].machine else null end;
 
+# An undo first moves the group back to the machine that keeps its earlier data. That move brings the other directories along, and
+# keeps the mirror.
+def moves_first($in):
+    $in.options.machine == null and .state == "ready" and .keeper != .home and (.keeper | machine($in).state) == "ready";
+
 # Gives each group its "target". Groups of lost homes are spread, above all the instances of one template.
 def with_targets($in):
     reduce .[] as $group ([];
         . as $earlier | ($in.data + [.[] | .members[] + {machineID: .target}]) as $data
         | (if $in.options.machine then named_machine($in)
+           elif $group | moves_first($in) then $group.keeper
            elif $group.state == "ready" then $group.home
            else $in.machines | map(select(.machine as $id | $group | any(.fitting[]; . == $id) and rivals($data; $id) == []))
                | min_by(.machine as $id
                         | [any($data[]; .machineID == $id and (.name | template | IN($group.members[].name | template))),
                            ($earlier | map(select(.target == $id)) | length), .units]).machine
            end) as $target
-        | . + [$group | . + {$target, targetName: ($target | machine($in).hostname), rivals: rivals($data; $target)}]);
+        | . + [$group | . + {$target, targetName: ($target | machine($in).hostname), rivals: rivals($data; $target),
+                            movesFirst: moves_first($in)}]);
 
 # Gives each directory its "action": load a snapshot, recall what a restore has kept, start empty, or stay.
 def with_directories($in; $is_only):
@@ -57,7 +65,7 @@ def with_directories($in; $is_only):
           + (if .isRebuilt then {} else snapshot_of_directory($in; $owners; $name; $is_only) end)
         | .action = if .snapshot then "load"
                     elif any($in.kept[]?; . == {machine: $group.target, $name}) then "recall"
-                    elif $group | .isRebuilt or .target != .home then "empty"
+                    elif $group | .isRebuilt or (.target != .home and (.movesFirst | not)) then "empty"
                     else "stay" end];
 
 def has_data: any(.directories[]; .action | IN("load", "recall"));
@@ -68,7 +76,7 @@ def lack_of_snapshots($in):
     | [$in.usable[] | select(any(.places[]; IN($lacking[].place | ., without_prefix($application)))).units[0]] as $others
     | "No snapshot of \($in.options.from // names) has \([$lacking[].name] | join(", ")). "
       + if $others != [] then "To take the data of \($others | last): --from=\($others | last)"
-        else "To list them: fleetctl run --like=backup-data restic snapshots. To go on without: --allow-empty" end;
+        else "To list them: fleetctl list-backups. To go on without: --allow-empty" end;
 
 # The reasons against a restore that can arise during its download, too.
 def dangers($in):
@@ -84,11 +92,18 @@ def dangers($in):
     elif .state == "ready" and $in.options.from then "\(names) has data of its own. Add --replace."
     else empty end;
 
+def distant_keeper($in):
+    (.keeper | machine($in)) as $keeper
+    | "The restore \($in.options.undo) has kept the data of \(names) on \($keeper.hostname // .keeper)"
+      + if $keeper.state == "ready" then ". To start there with only that data: --machine=\($keeper.hostname)"
+        else ", which is \($keeper.state). Repeat the command when that machine is back." end;
+
 def group_errors($in):
     .target as $target
     | (select(any(.members[]; .name | IN($in.source[]))) | "--from=\($in.options.from) must not change, but the restore includes \(names)."),
       dangers($in),
-      if $target == null then
+      if .keeper and $target != .keeper and (has_data | not) then distant_keeper($in)
+      elif $target == null then
           if $in.options.machine then "--machine must name one machine that is ready."
           else "\(names) fits on no machine. For the reason, add --dry-run --machine=MACHINE" end
       elif any(.directories[]; .snapshot == null)
@@ -112,7 +127,7 @@ def renewed($in):
 
 def describe_group($in):
     . as $group
-    | "\(names) on \(.targetName):",
+    | "\(names) on \(.targetName)\(if .movesFirst then ", after a move from \(.hostname)" else "" end):",
       (.directories[] | "  \(if .name | startswith("volume:") then "" else "/var/lib/" end)\(.name) "
        + if .action == "load" then
              (.snapshot | describe_snapshot) + if $in.options.from then ", with /\(.source) of \($in.options.from)" else "" end

@@ -110,7 +110,9 @@ def server_errors($in; $groups):
     else empty end;
 
 def lack_of_work:
-    if .options.undo then "The restore \(.options.undo) has kept no data of these units there."
+    if .options.undo then
+        "The restore \(.options.undo) has kept no data of these units there. If they had another home then, add --machine=MACHINE."
+        + ([.chosen[0].name | values | " To find it: fleetctl clean --what=moved --dry-run \(.)"] | add // "")
     elif .options.lost then "No such unit has a lost home, and needs a restore."
     else "No snapshot has data of these units. For that of another unit, add --from=UNIT." end;
 

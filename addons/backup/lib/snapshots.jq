@@ -18,6 +18,14 @@ def usable($in):
      | select(.at < ($in.options.before // infinite | tonumber))]
     | sort_by(.isOwn, .at, .time);
 
+def name_of_place: if startswith("volumes/") then "volume:" + .[8:] else ltrimstr("state/") end;
+
+# The rows of "fleetctl list-backups".
+def backups($in):
+    [usable($in)[] | {name: .units[], snapshot: .id, time: (.at * 1000), directories: [.places[] | name_of_place],
+                      database: (.database // ""), clusterID: .cluster, ownCluster: .isOwn}]
+    | sort_by(.name, .database, .time);
+
 def of_units($units): map(select(any(.units[]; IN($units[]))));
 
 def best: if . == [] then null else (last | {id, at, cluster, isOwn}) + {others: (map(.cluster) - [last.cluster] | unique)} end;

@@ -23,10 +23,7 @@ int api_clean_begin(struct api_request *request, const Fleet__ApiRequest *messag
     if (r >= 0)
         r = http_json_get_array(body, "directories", &names, err);
     if (r >= 0)
-        r = http_json_read(body,
-                           (struct http_json_member[]){{"force", .flag = &work->forces},
-                                                       {"displaced", .flag = &work->with_displaced}},
-                           2, err);
+        r = home_request_read_clean(work, body, err);
     for (size_t i = 0; r >= 0 && i < json_array_size(names); i++)
         strlist_add(&work->directories, json_string_value(json_array_get(names, i)) ?: "");
     return r;
@@ -179,9 +176,29 @@ static int check_dependents(const struct home_request *work, struct err *err)
     return err_set(err, -EBUSY, "its data is %s: stop those applications first, or use --force", needed);
 }
 
+/* The mirrors end with the home. */
+static int answer_checked(struct home_request *work)
+{
+    const struct registry *registry = api_registry(work->request);
+    const struct registry_home *home = registry_recorded_home(registry, work->unit);
+
+    work->response = work->response ?: json_object();
+    for (const struct registry_move *mirror = registry_mirrors(registry); mirror != NULL;
+         mirror = mirror->next)
+        if (home != NULL && mirror_is_in_use(mirror) &&
+            mirror_has_data(mirror, home->machine_id, &home->data))
+            http_json_add_text(work->response, "mirrors", mirror->to);
+    return answer_cleaned(work->request, NULL);
+}
+
+static int finish(struct home_request *work)
+{
+    return work->is_dry_run ? answer_checked(work) : home_request_propose(work, answer_cleaned);
+}
+
 static void forget_home(struct home_request *work)
 {
-    home_request_propose(work, answer_cleaned);
+    finish(work);
 }
 
 static void on_deleted(const Fleet__HostReply *reply, const char *why, void *data)
@@ -189,15 +206,16 @@ static void on_deleted(const Fleet__HostReply *reply, const char *why, void *dat
     struct home_request *work = data;
 
     work->ask = NULL;
-    work->displaced_count = reply != NULL ? home_request_count_displaced(reply) : 0;
-    if (reply == NULL)
+    if (work->is_dry_run && (reply == NULL || reply->error[0] != '\0'))
+        api_answer_error(work->request, 409, "%s", reply != NULL ? reply->error : why);
+    else if (reply == NULL)
         api_answer_error(work->request, 504, "outcome unknown: %s; remove the cause, and repeat the command",
                          why);
     else if (reply->error[0] != '\0')
         api_answer_error(work->request, 409, "the state of %s is not deleted, or not all of it: %s",
                          work->unit, reply->error);
     else
-        home_request_sweep(work, forget_home);
+        home_request_sweep(work, reply, forget_home);
 }
 
 static int delete_state(struct home_request *work, struct err *err)
@@ -213,6 +231,8 @@ static int delete_state(struct home_request *work, struct err *err)
                        "cannot reach the machine with its state: %s; to give that state up, run: fleetctl "
                        "move %s --empty",
                        why.text, work->unit);
+    if (work->is_dry_run)
+        return 0;
     request->proposed = true; /* From now on the machine may delete the state. */
     request->outcome = xasprintf("clean %s", work->unit);
     return 0;
@@ -227,6 +247,5 @@ int api_clean_ask(struct api_request *request, struct err *err)
         return r;
     work->step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
     request->refused = on_refused;
-    return work->directories.count == 0 ? home_request_propose(work, answer_cleaned)
-                                        : delete_state(work, err);
+    return work->directories.count == 0 ? finish(work) : delete_state(work, err);
 }

@@ -34,6 +34,18 @@ static json_t *group_json(const struct registry *registry, const struct registry
                      http_json_texts(&group.directories), "requiredCount", (json_int_t)group.required_count);
 }
 
+/* The restores whose replaced data is still kept. */
+static json_t *restores_json(const struct registry *registry, const char *unit)
+{
+    json_t *restores = json_array();
+
+    for (const struct registry_move *move = registry_past_moves(registry); move != NULL; move = move->next)
+        if (move->kind == MOVE_RESTORE && strlist_has(&move->group.units, unit))
+            json_array_append_new(restores, json_pack("{s:I, s:o}", "id", (json_int_t)move->restore_id,
+                                                      "machineID", http_json_text(move_keeper(move))));
+    return restores;
+}
+
 /* Machines that could be the unit's next home. */
 static json_t *targets_json(const struct api_request *request, const struct registry_unit *unit)
 {
@@ -133,6 +145,7 @@ int api_data_get(struct api_request *request, struct err *err)
         json = unit != NULL ? data_json(registry, unit, home) : kept_json(registry, home);
         if (unit != NULL && !is_unit) {
             json_object_set_new(json, "targets", targets_json(request, unit));
+            http_json_set_array(json, "restores", restores_json(registry, unit->name));
             needed_by_set(json, registry, dependents_of(&search, unit->name));
         }
         api_page_add(&page, json);

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Deletes the data that restores have displaced. The registry knows nothing of such copies, and a unit may
- * have had any machine as its home. So all machines are asked, and an obstacle is only a warning. */
+/* Deletes the data that restores have displaced. The registry lacks the record of some such copies, and a
+ * unit may have had any machine as its home. So all machines are asked, and an obstacle is only a warning. */
 #include <config.h>
+
+#include <limits.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/utf8.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "protocol/move_task.h"
 #include "raftstore/registry/homes/homes.h"
 
 static json_t *parse(const struct api_request *request, const Fleet__HostReply *reply)
@@ -16,11 +20,37 @@ static json_t *parse(const struct api_request *request, const Fleet__HostReply *
                                    : ask_parse_object(request, reply);
 }
 
-static void name_host(struct home_request *work, const struct registry_machine *machine,
-                      uint64_t deleted_count)
+static void add_copy(struct home_request *work, const struct registry_machine *machine, const json_t *copy)
 {
-    if (machine != NULL && deleted_count > 0)
-        http_json_add_text(work->response, "displacedOn", machine->hostname);
+    const char *path = json_string_value(json_object_get(copy, "path")) ?: "";
+    _cleanup_(freep) char *plain = utf8_plain(path, PATH_MAX);
+    json_t *json = json_object();
+    const json_int_t id = json_integer_value(json_object_get(copy, "id"));
+
+    http_json_set_text(json, "machineID", machine->id);
+    http_json_set_text_or_empty(json, "path", plain);
+    if (id >= (json_int_t)RESTORE_ID_MIN)
+        http_json_set_count(json, "restoreID", (uint64_t)id);
+    if (json_object_get(work->response, "displacedCopies") == NULL)
+        json_object_set_new(work->response, "displacedCopies", json_array());
+    json_array_append_new(json_object_get(work->response, "displacedCopies"), json);
+}
+
+/* 'json' is the machine's reply, or NULL. */
+static void take_reply(struct home_request *work, const char *machine_id, const json_t *json)
+{
+    const struct registry_machine *machine = registry_machine(api_registry(work->request), machine_id);
+    const json_t *copies = json_object_get(json, "displacedCopies");
+    const uint32_t count = (uint32_t)json_integer_value(json_object_get(json, "displaced"));
+
+    if (machine == NULL || count == 0)
+        return;
+    strlist_add(&work->swept_ids, machine_id);
+    http_json_set_count(work->response, "displaced",
+                        (uint64_t)json_integer_value(json_object_get(work->response, "displaced")) + count);
+    http_json_add_text(work->response, "displacedOn", machine->hostname);
+    for (size_t i = 0; i < json_array_size(copies) && i < DISPLACED_LISTED_MAX; i++)
+        add_copy(work, machine, json_array_get(copies, i));
 }
 
 static void on_swept(struct api_request *request)
@@ -31,17 +61,14 @@ static void on_swept(struct api_request *request)
         const struct registry_machine *machine =
             registry_machine(api_registry(request), name_map_name(result));
         const char *error = result->error ?: json_string_value(json_object_get(result->json, "error"));
-        const uint32_t count = (uint32_t)json_integer_value(json_object_get(result->json, "displaced"));
         _cleanup_(freep) char *text = NULL;
 
-        work->displaced_count += count;
-        name_host(work, machine, count);
+        take_reply(work, name_map_name(result), result->json);
         if (error == NULL || machine == NULL)
             continue;
         text = xasprintf("any data that a restore has displaced on %s stays: %s", machine->hostname, error);
         http_json_add_text(work->response, "warnings", text);
     }
-    http_json_set_nonzero(work->response, "displaced", work->displaced_count);
     work->swept(work);
 }
 
@@ -65,15 +92,17 @@ static bool warn_of_namesake(const struct home_request *work)
     return true;
 }
 
-void home_request_sweep(struct home_request *work, void (*done)(struct home_request *work))
+void home_request_sweep(struct home_request *work, const Fleet__HostReply *reply,
+                        void (*done)(struct home_request *work))
 {
     const struct registry *registry = api_registry(work->request);
+    _cleanup_(http_json_decrefp) json_t *of_home = parse(work->request, reply);
     Fleet__HostRequest query = home_request_clean_query(work);
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
 
     work->response = json_object();
-    name_host(work, registry_machine(registry, work->from), work->displaced_count);
+    take_reply(work, work->from, of_home);
     /* An older machine would delete its present data. */
     if (!work->with_displaced || work->directories.count == 0 ||
         registry_level(registry) < FEATURE_LEVEL_DISPLACED || warn_of_namesake(work))

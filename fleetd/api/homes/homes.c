@@ -95,6 +95,7 @@ static void work_free(void *data)
     ask_group_done(&work->asked);
     move_group_done(&work->group);
     strlist_done(&work->refusers);
+    strlist_done(&work->swept_ids);
     strlist_done(&work->directories);
     json_decref(work->response);
     free(work->unit);
@@ -172,6 +173,7 @@ Fleet__HostRequest home_request_clean_query(const struct home_request *work)
     Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
 
     query.question = FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN;
+    query.is_dry_run = work->is_dry_run;
     query.unit = work->unit;
     query.state_directories = work->directories.items;
     query.n_state_directories = work->directories.count;
@@ -187,14 +189,20 @@ int home_request_clean(struct home_request *work, bool only_displaced, api_host_
                    &work->ask, err);
 }
 
-uint64_t home_request_count_displaced(const Fleet__HostReply *reply)
+int home_request_read_clean(struct home_request *work, const json_t *body, struct err *err)
 {
-    _cleanup_(http_json_decrefp) json_t *json = NULL;
-    uint64_t count = 0;
+    const struct http_json_member members[] = {{"force", .flag = &work->forces},
+                                               {"displaced", .flag = &work->with_displaced},
+                                               {"dryRun", .flag = &work->is_dry_run}};
+    const int r = http_json_read(body, members, ARRAY_SIZE(members), err);
 
-    if (http_json_parse_object(reply->json.data, reply->json.len, &json, NULL) >= 0)
-        (void)http_json_get_count(json, "displaced", 0, &count, NULL);
-    return count;
+    /* An older machine would delete the data. */
+    if (r >= 0 && work->is_dry_run && registry_level(api_registry(work->request)) < FEATURE_LEVEL_RESTORES)
+        return err_set(err, -EPROTO,
+                       "a dry run waits until all hosts run fleet %s or newer (fleetctl list-machines says "
+                       "which do not)",
+                       level_row(FEATURE_LEVEL_RESTORES)->version);
+    return r;
 }
 
 int home_request_propose(struct home_request *work, api_step *applied)
@@ -206,6 +214,12 @@ int home_request_propose(struct home_request *work, api_step *applied)
     change.step = work->step;
     change.from = work->from;
     change.to = work->to;
+    if (work->swept_ids.count > 0) {
+        change.swept = work->swept_ids.items;
+        change.n_swept = work->swept_ids.count;
+        change.directories = work->directories.items;
+        change.n_directories = work->directories.count;
+    }
     body.changes = list;
     body.n_changes = 1;
     return api_propose(work->request, &body.base, applied);

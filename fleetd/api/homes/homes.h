@@ -30,7 +30,7 @@ struct home_request {
 
     /* Of any deletion. */
     bool forces, with_displaced;
-    uint64_t displaced_count;
+    struct strlist swept_ids; /* The machines that have deleted what restores had displaced. */
     json_t *response;
     void (*swept)(struct home_request *work);
 };
@@ -56,10 +56,12 @@ int home_request_read_look(struct home_request *work, const Fleet__HostReply *re
  * copies. */
 int home_request_clean(struct home_request *work, bool only_displaced, api_host_done *done, struct err *err);
 Fleet__HostRequest home_request_clean_query(const struct home_request *work);
-uint64_t home_request_count_displaced(const Fleet__HostReply *reply);
-/* With 'with_displaced', lets the other machines delete such copies, too. Afterwards 'response' has their
- * number, and warnings. */
-void home_request_sweep(struct home_request *work, void (*done)(struct home_request *work));
+/* Takes the reply of 'from'. With 'with_displaced', lets the other machines delete such copies, too.
+ * Afterwards 'response' names the copies, and has warnings. */
+void home_request_sweep(struct home_request *work, const Fleet__HostReply *reply,
+                        void (*done)(struct home_request *work));
+/* Reads the members that both deletions have. */
+int home_request_read_clean(struct home_request *work, const json_t *body, struct err *err);
 
 int home_request_propose(struct home_request *work, api_step *applied);
 

@@ -21,6 +21,11 @@
 
 #define TARGETS_MAX 8u /* After this number of refusals, a request tries no further machine. */
 
+static const char *const kinds[MOVE_KIND_COUNT] = {
+    [MOVE_TO_MIRROR] = "to-mirror", [MOVE_SWITCHOVER] = "to-mirror", [MOVE_FAILOVER] = "failover",
+    [MOVE_TAKEOVER] = "failover",   [MOVE_REVERT] = "revert",        [MOVE_RESTORE] = "restore",
+};
+
 static void set_loss(json_t *json, uint64_t loss_ms)
 {
     _cleanup_(freep) char *text = move_describe_loss(loss_ms);
@@ -49,13 +54,11 @@ static json_t *move_json(const struct api_request *request, const struct registr
     http_json_set_text(json, "from", move->from);
     http_json_set_text(json, "to", move->to);
     http_json_set_text(json, "phase", move_phase_to_string(move_is_mirror(move) ? MOVE_KEPT : move->phase));
-    http_json_set_text(json, "status", status);
+    http_json_set_text(json, "status", move->kind != MOVE_RESTORE ? status : "");
     http_json_set_text(json, "reason", move_is_mirror(move) ? "" : move->reason);
-    if (move->kind != MOVE_PLAIN)
-        http_json_set_text(json, "kind",
-                           move_is_failover(move)   ? "failover"
-                           : move_swaps_roles(move) ? "to-mirror"
-                                                    : "revert");
+    http_json_set_text(json, "kind", kinds[move->kind]);
+    if (move->kind == MOVE_RESTORE)
+        http_json_set_count(json, "restoreID", move->restore_id);
     if (move->trial.count > 0)
         json_object_set_new(json, "onTrial", json_true());
     http_json_set_text(json, "returnObstacle", returns_obstacle(api_scheduler(request), move) ?: "");
@@ -386,7 +389,8 @@ static void on_copy_described(struct api_request *request)
 static int revert(struct home_request *work, const char *to, struct err *err)
 {
     const struct registry *registry = api_registry(work->request);
-    const struct registry_move *kept = registry_move(registry, work->kept_id);
+    const struct registry_move *kept =
+        registry_restore_of(registry, work->unit, work->kept_id) ?: registry_move(registry, work->kept_id);
     Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
     struct registry_move preview;
 

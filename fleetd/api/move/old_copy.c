@@ -30,6 +30,8 @@ static int forget(struct home_request *work)
 {
     const struct registry_move *move = registry_move(api_registry(work->request), work->move_id);
 
+    if (work->is_dry_run)
+        return answer_purged(work->request, NULL);
     return move_request_propose(work, move != NULL && move_is_mirror(move) ? MOVE_OBSOLETE : MOVE_FORGOTTEN,
                                 answer_purged);
 }
@@ -89,7 +91,7 @@ static int purge(struct home_request *work, const struct registry_move *move)
     task.lacking = work->directories.items;
     task.n_lacking = work->directories.count;
     task.forces = work->forces;
-    work->request->proposed = true; /* From now on the machine may delete the copy. */
+    work->request->proposed = !work->is_dry_run; /* From now on the machine may delete the copy. */
     work->asked.done = on_purged;
     move_request_ask(work, move_keeper(move), move, task, API_ORDER_WAIT_MS_MAX);
     if (work->asked.pending == 0)
@@ -201,7 +203,6 @@ static void sweep_spare(struct home_request *work, const Fleet__HostReply *reply
     _cleanup_(http_json_decrefp) json_t *found = NULL;
 
     work->directories = (struct strlist){0};
-    work->displaced_count = home_request_count_displaced(reply);
     (void)home_request_read_look(work, reply, NULL, &found, NULL);
     for (size_t i = 0; i < all.count; i++) {
         _cleanup_(freep) char *what = state_describe_data(all.items[i]);
@@ -209,7 +210,7 @@ static void sweep_spare(struct home_request *work, const Fleet__HostReply *reply
         if (json_is_true(json_object_get(found, what)))
             strlist_add(&work->directories, all.items[i]);
     }
-    home_request_sweep(work, respond_swept);
+    home_request_sweep(work, reply, respond_swept);
 }
 
 static void on_displaced_deleted(const Fleet__HostReply *reply, const char *why, void *data)
@@ -225,7 +226,7 @@ static void on_displaced_deleted(const Fleet__HostReply *reply, const char *why,
         sweep_spare(work, reply);
 }
 
-/* The registry knows nothing of such copies, and most units have none. So an obstacle is only a warning. */
+/* These copies have no record, and most units have none. So an obstacle is only a warning. */
 static int delete_displaced(struct home_request *work)
 {
     struct api_request *request = work->request;
@@ -243,7 +244,7 @@ static int delete_displaced(struct home_request *work)
                                                        : check_sound(request, home, &why);
     if (r >= 0)
         r = home_request_clean(work, true, on_displaced_deleted, &why);
-    request->proposed = r >= 0;
+    request->proposed = r >= 0 && !work->is_dry_run;
     if (r >= 0)
         return 0;
     (void)err_prefix(&why, r, "any data that a restore has displaced stays");
@@ -259,10 +260,7 @@ int api_clean_moved_begin(struct api_request *request, const Fleet__ApiRequest *
     struct home_request *work = request->work;
 
     if (r >= 0)
-        r = http_json_read(body,
-                           (struct http_json_member[]){{"force", .flag = &work->forces},
-                                                       {"displaced", .flag = &work->with_displaced}},
-                           2, err);
+        r = home_request_read_clean(work, body, err);
     return r < 0 ? r : http_json_get_count(body, "id", 0, &work->move_id, err);
 }
 

@@ -57,6 +57,7 @@ void move_request_ask(struct home_request *work, const char *machine_id, const s
     Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
 
     registry_fill_move_query(api_registry(work->request), move, &task, &query);
+    query.is_dry_run = work->is_dry_run && task.kind == MOVE_TASK_PURGE;
     work->asked.request = work->request;
     work->asked.parse = ask_parse_object;
     ask_group_add(&work->asked, machine_id, query, timeout_ms);

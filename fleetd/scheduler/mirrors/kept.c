@@ -6,12 +6,15 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/move/attempt.h"
 #include "fleetd/scheduler/move/trial.h"
+#include "raftstore/registry/machine_names.h"
 
 static const char *describe(const struct registry_move *move)
 {
     if (move_is_mirror(move))
         return move->is_newer ? "a copy that is newer than the data with which the unit has started"
                               : "the copy of an earlier mirror, which may have data that the home lacks";
+    if (move->kind == MOVE_RESTORE)
+        return "the data that a restore has replaced";
     return move_is_failover(move)
                ? "the data from before the failover, with the writes that the mirror lacked"
                : "the data that a kept copy has replaced";
@@ -60,65 +63,101 @@ static bool can_return(const struct scheduler *scheduler, const struct registry_
            trial_check_return(scheduler, move, &(struct err){0}) == 0;
 }
 
-/* A user who follows only the advice must not delete the best copy. */
+/* Whether it has left any copy that only "clean --what=moved" deletes. */
+static bool has_old_copy(const struct registry *registry, const struct registry_move *move)
+{
+    if (move_is_mirror(move))
+        return mirror_is_left(registry, move);
+    return move->phase == MOVE_DONE && (!move_swaps_roles(move) || move->reason[0] != '\0');
+}
+
+/* Names the further copies that "clean --what=moved" deletes with 'best'. A long reason is cut, so their
+ * number comes first. */
+static void add_other_copies(const struct scheduler *scheduler, const char *unit,
+                             const struct registry_move *best, struct strbuf *reason)
+{
+    const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
+                                                 registry_mirrors(scheduler->registry)};
+    _cleanup_(strbuf_done) struct strbuf others = {0};
+    size_t count = 1;
+
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
+            if (move != best && has_old_copy(scheduler->registry, move) &&
+                strlist_has(&move->group.units, unit) &&
+                !attempt_machine_is_removed(scheduler, move_keeper(move)))
+                strbuf_addf(&others, "%s.fleet-move-%" PRIu64 "-* on %s%s", count++ > 1 ? ", " : "",
+                            move_work_id(move), scheduler_hostname(scheduler, move_keeper(move)),
+                            move->kind == MOVE_RESTORE ? " (from before a restore)" : "");
+    if (count > 1)
+        strbuf_addf(reason, "; clean deletes all %zu copies (--dry-run lists them), so look also at %s",
+                    count, others.text);
+}
+
+/* A user who follows only the advice must not delete the best copy. Returns the advice; NULL: the usual one.
+ */
+static char *add_remedy(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const struct registry_move *best, struct strbuf *reason, struct findings *out)
+{
+    const bool is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
+                           (best->is_newer || (move_is_failover(best) &&
+                                               trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
+    _cleanup_(freep) char *move = problem_advice("fleetctl move %s", unit->name),
+                          *revert = xasprintf("%s --kept=%" PRIu64, move, best->id),
+                          *restore = problem_advice("fleetctl restore %s", unit->name),
+                          *clean = problem_kind_advice(PROBLEM_OLD_DATA_KEPT, unit->name);
+
+    if (is_better && best->trial.count > 0)
+        out->depends_on_time = true;
+    if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(best)))
+        strbuf_add(reason, "that machine is not trusted, so check the copy first; ");
+    if (registry_move_of(scheduler->registry, unit->name) != NULL ||
+        (is_better && can_return(scheduler, best))) {
+        out->depends_on_time = true;
+        strbuf_add(reason, "wait for the end of the unit's move, which may need that copy");
+        return problem_advice("fleetctl status %s", unit->name);
+    }
+    if (scheduler_machine_state(scheduler, move_keeper(best)) == MACHINE_LOST) {
+        strbuf_addf(reason, "that machine is lost; if it will not return, run: fleetctl remove-machine %s",
+                    registry_machine_argument(scheduler->registry, move_keeper(best)));
+        return xstrdup("fleetctl list-machines");
+    }
+    if (is_better) {
+        strbuf_addf(reason,
+                    "to run on that copy, without what the unit has written since: %s; to delete it: %s",
+                    revert, clean);
+        return TAKE_PTR(revert);
+    }
+    if (best->kind == MOVE_RESTORE)
+        strbuf_addf(reason, "to return to it: %s --undo=%" PRIu64 "; or ", restore, best->restore_id);
+    strbuf_add(reason, "save what you need from it, and delete it");
+    return NULL;
+}
+
 bool kept_find_problem(const struct scheduler *scheduler, const struct registry_unit *unit,
                        struct findings *out)
 {
     const struct registry_move *best = find_best(scheduler, unit->name);
-    _cleanup_(freep) char *move = NULL, *revert = NULL, *clean = NULL;
     struct strbuf reason = {0};
-    struct strlist ids = {0};
     struct finding *finding;
-    bool is_better, must_wait;
+    char *advice;
 
     if (best == NULL && out != NULL && find_record(scheduler, unit->name, UINT64_MAX) != NULL)
         out->depends_on_time = true; /* Its machine may join again. */
     if (best == NULL || out == NULL)
         return best != NULL;
-    move = problem_advice("fleetctl move %s", unit->name);
-    revert = xasprintf("%s --kept=%" PRIu64, move, best->id);
-    clean = problem_kind_advice(PROBLEM_OLD_DATA_KEPT, unit->name);
-    is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
-                (best->is_newer ||
-                 (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
-    must_wait = registry_move_of(scheduler->registry, unit->name) != NULL ||
-                (is_better && can_return(scheduler, best));
-    if (is_better && best->trial.count > 0)
-        out->depends_on_time = true;
     strbuf_addf(&reason,
                 "%s keeps %s, in .fleet-move-%" PRIu64
                 "-* beside the state directory or among Podman's volumes; ",
-                scheduler_hostname(scheduler, move_keeper(best)), describe(best), best->id);
-    if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(best)))
-        strbuf_add(&reason, "that machine is not trusted, so check the copy first; ");
-    if (must_wait)
-        strbuf_add(&reason, "wait for the end of the unit's move, which may need that copy");
-    else if (is_better)
-        strbuf_addf(&reason,
-                    "to run on that copy, without what the unit has written since: %s; to delete it: %s",
-                    revert, clean);
-    else
-        strbuf_add(&reason, "save what you need from it, and delete it");
-    strlist_take(&ids, xasprintf("%" PRIu64, best->id));
-    for (const struct registry_move *copy = find_copy(scheduler, unit->name, UINT64_MAX); copy != NULL;
-         copy = find_copy(scheduler, unit->name, copy->id)) {
-        if (copy == best)
-            continue;
-        strbuf_addf(&reason, "%s .fleet-move-%" PRIu64 "-* on %s",
-                    ids.count > 1 ? ","
-                    : must_wait   ? "; there is also"
-                                  : "; the same command deletes",
-                    copy->id, scheduler_hostname(scheduler, move_keeper(copy)));
-        strlist_take(&ids, xasprintf("%" PRIu64, copy->id));
-    }
-    if (ids.count > 1)
-        strbuf_addf(&reason, ", so look at all %zu copies first", ids.count);
+                scheduler_hostname(scheduler, move_keeper(best)), describe(best), move_work_id(best));
+    advice = add_remedy(scheduler, unit, best, &reason, out);
+    add_other_copies(scheduler, unit->name, best, &reason);
     finding = findings_add(out, PROBLEM_OLD_DATA_KEPT, "", strbuf_take(&reason));
-    finding->parts = ids;
-    finding->advice = must_wait   ? problem_advice("fleetctl status %s", unit->name)
-                      : is_better ? TAKE_PTR(revert)
-                                  : NULL;
-    out->depends_on_time = out->depends_on_time || must_wait ||
-                           copy_is_failing(scheduler_report(scheduler, unit->target, unit->name));
+    finding->advice = advice;
+    for (const struct registry_move *copy = find_copy(scheduler, unit->name, UINT64_MAX); copy != NULL;
+         copy = find_copy(scheduler, unit->name, copy->id))
+        strlist_take(&finding->parts, xasprintf("%" PRIu64, copy->id));
+    out->depends_on_time =
+        out->depends_on_time || copy_is_failing(scheduler_report(scheduler, unit->target, unit->name));
     return true;
 }

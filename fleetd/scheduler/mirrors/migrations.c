@@ -69,6 +69,10 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     uint64_t needed;
     bool is_present;
 
+    /* Like a job that has succeeded, a restore has surely reached the data. */
+    if (run->first_tag != 0 && run->restore_id != mirror->restore_id)
+        NAME_MAP_ENSURE(&run->migrations, JOBS_KEY, struct migration)->end_ms = scheduler->now_ms;
+    run->restore_id = mirror->restore_id;
     if (!run->awaits_start && run->tag_version == registry_version(registry))
         return;
     run->due_ms = earlier_ms(run->due_ms, scheduler->now_ms + MIRRORS_BATCH_MS);

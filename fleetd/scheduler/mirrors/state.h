@@ -43,8 +43,9 @@ struct mirror_run {
     /* migrations.h */
     uint64_t tag, tag_version, tag_ms;
     bool awaits_start;
-    uint64_t first_tag; /* A copy with this tag has all migrations from before 'since_ms'. */
-    uint64_t open_tag;  /* One with this tag lacks only starts that were not over then; 0: none is known. */
+    uint64_t first_tag;  /* A copy with this tag has all migrations from before 'since_ms'. */
+    uint64_t open_tag;   /* One with this tag lacks only starts that were not over then; 0: none is known. */
+    uint64_t restore_id; /* The mirror's, at the last review. */
     struct name_map migrations;
     uint64_t lacking_ms; /* Since when the units have a directory that the rounds do not know; 0: they have
                             none. */

@@ -75,11 +75,11 @@ static const struct registry_unit *replica_of(const struct registry *registry,
                : NULL;
 }
 
-/* A restore changes registry_lost_since(), so no earlier copy is trusted. The mirror's reason names the last
- * job. */
+/* No copy is trusted that is older than a restore of the cluster, or of the data. The mirror's reason names
+ * the last job. */
 static uint64_t sum_of_restore_and_job(const struct registry *registry, const struct registry_move *mirror)
 {
-    return registry_lost_since(registry) + hash_of(mirror->reason);
+    return registry_lost_since(registry) + mirror->restore_id + hash_of(mirror->reason);
 }
 
 uint64_t mirror_tag_of_outage(const struct registry *registry, const struct registry_move *mirror,

@@ -89,13 +89,20 @@ static const struct registry_run *failed_run(const struct registry_unit *unit)
     return NULL;
 }
 
+/* The failure of "run --pipe" is its client's, which gets the status or causes the failure by its own end.
+ * Such a job cannot run again, so nothing would end a problem. */
+static bool is_clients_alone(const struct registry_unit *unit)
+{
+    return unit->requirements->job.is_removed && registry_job_has_pipe(unit);
+}
+
 /* The problem has no machine: it is the same one if the next run fails elsewhere. */
 static void find_failed_run(const struct scheduler *scheduler, const struct registry_unit *unit,
                             struct findings *out)
 {
     const struct registry_run *run = failed_run(unit);
 
-    if (run != NULL)
+    if (run != NULL && !is_clients_alone(unit))
         findings_add(out, PROBLEM_RUN_FAILED, "",
                      xasprintf("run %" PRIu32 " on %s: %s", run->number,
                                scheduler_hostname(scheduler, run->machine_id), run->reason))

@@ -73,6 +73,8 @@ static void make_command(const Fleet__HostRequest *request, struct strlist *argv
         strlist_add(argv, "--refuse-setuid");
     if (task->forces)
         strlist_add(argv, "--force");
+    if (request->is_dry_run)
+        strlist_add(argv, "--dry-run");
     if (task->mirror_id != 0) {
         strlist_take(argv, xasprintf("--mirror=%" PRIu64, task->mirror_id));
         strlist_take(argv, xasprintf("--tag=%" PRIu64, task->tag));

@@ -365,16 +365,17 @@ static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json
 static int clean(const struct asked *asked, json_t **ret, struct err *err)
 {
     _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+    _cleanup_(json_decrefp) json_t *response = json_object();
     int r;
 
     if (asked->user)
         return err_set(err, -ENOTSUP, "it runs units in a user's manager: use systemctl --user clean there");
     r = unit_status_connect(false, &bus, err);
     if (r >= 0)
-        r = unit_state_delete(bus, asked->request, asked->cancel_fd, err);
+        r = unit_state_delete(bus, asked->request, asked->cancel_fd, response, err);
     if (r < 0)
         return r;
-    *ret = json_pack("{s:i}", "displaced", r);
+    *ret = TAKE_PTR(response);
     if (asked->request->only_displaced && !asked->request->is_former_home)
         json_object_set_new(*ret, "stateDirectories", unit_state_find(bus, asked->request, asked->cancel_fd));
     return 0;

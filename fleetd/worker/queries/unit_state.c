@@ -19,6 +19,7 @@
 #include "fleetd/worker/queries/unit_actions.h"
 #include "protocol/data_query.h"
 #include "protocol/limits.h"
+#include "protocol/move_task.h"
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
 
@@ -284,8 +285,28 @@ static int run_for_volumes(sd_bus *bus, const Fleet__HostRequest *request, const
     return 0;
 }
 
-/* Returns the number of copies. The unit may run meanwhile. The program asks Podman, as for a move. */
-static int delete_displaced(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
+/* Reads the lines of fleet-clean. */
+static void add_displaced(FILE *output, json_t *response)
+{
+    json_t *copies = json_array();
+    char line[PATH_MAX], *path;
+    size_t count = 0;
+
+    for (rewind(output); fgets(line, sizeof line, output) != NULL; count++) {
+        const uint64_t id = strtoull(line, &path, 10);
+
+        path[strcspn(path, "\n")] = '\0';
+        if (count < DISPLACED_LISTED_MAX)
+            json_array_append_new(copies, json_pack("{s:I, s:o}", "id", (json_int_t)id, "path",
+                                                    http_json_text(path + strspn(path, " "))));
+    }
+    http_json_set_count(response, "displaced", count);
+    http_json_set_array(response, "displacedCopies", copies);
+}
+
+/* The unit may run meanwhile. The program asks Podman, as for a move. */
+static int delete_displaced(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, json_t *response,
+                            struct err *err)
 {
     _cleanup_(freep) char *name =
         xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 ".service", now_ms(), request->id);
@@ -299,38 +320,38 @@ static int delete_displaced(sd_bus *bus, const Fleet__HostRequest *request, int 
                                      .output_fd = &fd,
                                      .until_ms = now_ms() + API_ORDER_WAIT_MS_MAX,
                                      .cancel_fd = cancel_fd};
-    int r, count = 0;
+    int r;
 
     if (output == NULL)
         return err_set(err, fd, "cannot create a file in memory: %s", strerror(-fd));
     strlist_take(&argv, xasprintf("%s/fleet-clean", libexec_directory()));
-    strlist_add(&argv, request->only_displaced && !request->is_former_home ? "spare-displaced" : "displaced");
+    strlist_take(&argv, xasprintf("%s%sdisplaced", request->is_dry_run ? "check-" : "",
+                                  request->only_displaced && !request->is_former_home ? "spare-" : ""));
     for (size_t i = 0; i < request->n_state_directories; i++)
         strlist_add(&argv, request->state_directories[i]);
     r = unit_state_run(bus, order, err);
-    rewind(output);
-    for (int c; (c = getc(output)) != EOF;)
-        count += c == '\n';
-    return r < 0 ? r : count;
+    add_displaced(output, response);
+    return r;
 }
 
-int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
+int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, json_t *response,
+                      struct err *err)
 {
     _cleanup_(strlist_done) struct strlist check = {0}, argv = {0};
     size_t number = 0;
     int r = make_command(request, "delete", &argv, err);
 
     if (r >= 0 && request->only_displaced)
-        return delete_displaced(bus, request, cancel_fd, err);
+        return delete_displaced(bus, request, cancel_fd, response, err);
     if (r >= 0)
         r = make_command(request, "check", &check, err);
     if (r >= 0)
         r = run_command(bus, request, PROCESS_CLEAN, &check, number++, cancel_fd, err);
     if (r >= 0)
         r = run_for_volumes(bus, request, CHECK_VOLUME, &number, cancel_fd, err);
-    if (r >= 0)
+    if (r >= 0 && !request->is_dry_run)
         r = run_for_volumes(bus, request, DELETE_VOLUME, &number, cancel_fd, err);
-    if (r >= 0)
+    if (r >= 0 && !request->is_dry_run)
         r = run_command(bus, request, PROCESS_CLEAN, &argv, number, cancel_fd, err);
-    return r < 0 ? r : delete_displaced(bus, request, cancel_fd, err);
+    return r < 0 ? r : delete_displaced(bus, request, cancel_fd, response, err);
 }

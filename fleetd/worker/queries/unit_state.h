@@ -19,9 +19,10 @@ json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int canc
 void unit_state_add_data(struct podman_asker *asker, const Fleet__HostRequest *request, json_t *response);
 
 /* Deletes the request's directories, unless its unit runs here. fleetd's sandbox cannot, so a temporary
- * service runs fleet-clean. That also works for a unit that systemd no longer has. Returns how many
- * copies it has deleted that restores had displaced. */
-int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err);
+ * service runs fleet-clean. That also works for a unit that systemd no longer has. 'response' gets the number
+ * of the deleted copies that restores had displaced, and the first ones as "displacedCopies". */
+int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, json_t *response,
+                      struct err *err);
 
 /* Runs the order's command to its end. If one of fleet's own programs fails, the error has its message. */
 int unit_state_run(sd_bus *bus, struct unit_order order, struct err *err);

@@ -31,6 +31,7 @@ static const struct {
     [EVENT_INTERRUPTED] = {"unit.interrupted", SEVERITY_WARNING, ORIGIN_MACHINE},
     [EVENT_LEASE_STOPPED] = {"unit.lease-stopped", SEVERITY_WARNING, ORIGIN_MACHINE},
     [EVENT_MOVED] = {"unit.moved", SEVERITY_INFO, ORIGIN_USER},
+    [EVENT_DATA_RESTORED] = {"unit.restored", SEVERITY_INFO, ORIGIN_USER},
     [EVENT_FAILED_OVER] = {"unit.failed-over", SEVERITY_WARNING, ORIGIN_LEADER},
     [EVENT_MIRROR_CHANGED] = {"unit.mirrored", SEVERITY_INFO, ORIGIN_LEADER},
     [EVENT_CLEANED] = {"unit.cleaned", SEVERITY_INFO, ORIGIN_USER},

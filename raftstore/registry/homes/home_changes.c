@@ -8,8 +8,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/shared_texts.h"
-#include "protocol/pipe.h"
-#include "raftstore/registry/contents.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
 
@@ -144,16 +142,6 @@ static void change_home(struct registry *registry, const Fleet__HomeChange *chan
         leave_old_home(registry, unit, change->from);
 }
 
-static bool has_pipe(const struct registry_unit *job)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(job->content);
-
-    UNIT_OPTION_FOREACH (option, file, "Unit", "Requires")
-        if (str_has_prefix(option->value, PIPE_ONCE_UNIT_PREFIX))
-            return true;
-    return false;
-}
-
 /* A failover interrupts the jobs on the data. The command of "run --pipe" runs at most once, so it has
  * failed. */
 static void interrupt_jobs(struct registry *registry, const struct registry_move *move)
@@ -168,11 +156,11 @@ static void interrupt_jobs(struct registry *registry, const struct registry_move
             !state_uses(&job->requirements->state, &move->group.directories))
             continue;
         placement.unit = job->name;
-        if (has_pipe(job) || job->anchor != NULL ||
+        if (registry_job_has_pipe(job) || job->anchor != NULL ||
             strlist_has(&move->group.units, job->name)) /* Else its machine reports the run. */
             registry_run_interrupt(registry, &placement);
         strlist_add(&registry->changes.units, job->name);
-        if (has_pipe(job))
+        if (registry_job_has_pipe(job))
             registry_unit_finish(registry, (struct registry_unit *)job, RUN_FAILED);
     }
 }
@@ -279,6 +267,10 @@ static void clean(struct registry *registry, const Fleet__HomeChange *change)
     const struct registry_home *home = registry_recorded_home(registry, change->unit);
 
     registry_note(registry, EVENT_CLEANED, change->unit, change->from, "its state was deleted");
+    for (size_t i = 0; i < change->n_swept; i++)
+        registry_restores_sweep(
+            registry, change->swept[i],
+            &(struct strlist){.items = change->directories, .count = change->n_directories});
     if (home == NULL || !streq(home->machine_id, change->from))
         return;
     registry_lost_uses_settle(registry, change->unit); /* A run or a boot may have made the home used. */

@@ -202,7 +202,7 @@ int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMov
     if (move_phase_is_of_mirror(command->phase) || (move != NULL && move_is_mirror(move)))
         return registry_apply_change_mirror(registry, command);
     if (command->id == 0)
-        return begin(registry, command);
+        return (command->kind == MOVE_RESTORE ? registry_apply_restore : begin)(registry, command);
     if (move != NULL && move->kind == MOVE_SWITCHOVER && move->phase == MOVE_RETIRING &&
         command->kind == MOVE_FAILOVER)
         return turn_into_failover(registry, move);

@@ -73,7 +73,7 @@ void registry_fill_move_query(const struct registry *registry, const struct regi
     /* A mirror's copy is complete only as a whole, even if the units have fewer directories by now. */
     const struct move_group *data = kept != NULL && move_is_mirror(kept) ? &kept->group : &move->group;
 
-    task->move_id = move->id;
+    task->move_id = move_work_id(move);
     if (move_is_mirror(move))
         task->mirror_id = move->id;
     else if (move->kind != MOVE_PLAIN || move->phase == MOVE_STOPPING || move->phase == MOVE_INSTALLING ||
@@ -104,8 +104,9 @@ void registry_move_forget(struct registry *registry, struct registry_move *move)
     struct registry_move **list = list_of(registry, move);
 
     DL_DELETE(*list, move);
-    if (registry->applying && move->kind != MOVE_PLAIN) /* The unit may have a warning for its old data. */
-        strlist_add(&registry->changes.units, move_unit(move));
+    for (size_t i = 0; i < move->group.units.count && registry->applying;
+         i++) /* A warning may list its copy. */
+        strlist_add(&registry->changes.units, move->group.units.items[i]);
     move_group_done(&move->group);
     strlist_done(&move->trial);
     free(move->reason);
@@ -210,6 +211,7 @@ static void write_list(struct registry_move *move, struct snapshot_writer *write
         message.remark = move->remark;
         message.is_newer = move->is_newer;
         message.outage_tag = move->outage_tag;
+        message.restore_id = move->restore_id;
         snapshot_write(writer, &message.base);
     }
 }
@@ -229,6 +231,8 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     if (registry_move(registry, message->id) != NULL || strlen(message->from) >= MACHINE_ID_SIZE ||
         strlen(message->to) >= MACHINE_ID_SIZE || message->phase >= MOVE_PHASE_COUNT ||
         message->phase == MOVE_FORGOTTEN || message->kind >= MOVE_KIND_COUNT || message->n_units == 0 ||
+        (message->kind == MOVE_RESTORE &&
+         (message->phase != MOVE_DONE || message->restore_id < RESTORE_ID_MIN)) ||
         (move_phase_is_of_mirror(message->phase) && message->required_count > message->n_directories))
         return err_set(err, -EBADMSG, "the snapshot has an invalid move of a unit");
     move = NEW0(struct registry_move);
@@ -252,6 +256,7 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     move->remark = message->remark[0] != '\0' ? xstrdup(message->remark) : NULL;
     move->is_newer = message->is_newer;
     move->outage_tag = message->outage_tag;
+    move->restore_id = message->restore_id;
     registry_move_add(registry, move);
     return 0;
 }

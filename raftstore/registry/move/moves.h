@@ -10,7 +10,9 @@
  * existing copy, such as a failover, begins in STOPPING.
  *
  *      MIRRORING <--> REPLACED --> OBSOLETE --> FORGOTTEN
- *          '-------------+--> KEPT --(clean)--^ */
+ *          '-------------+--> KEPT --(clean)--^
+ *
+ * A restore replaces the data without the leader's help, so its record begins in DONE. */
 #pragma once
 
 #include <inttypes.h>
@@ -53,6 +55,7 @@ enum move_kind {
     MOVE_TAKEOVER,   /* or a user has, who accepts any loss. */
     MOVE_SWITCHOVER, /* The source shuts down. The mirror gets a last round, and the two swap their roles. */
     MOVE_REVERT,     /* The target installs a copy that a failover or an earlier mirror has left there. */
+    MOVE_RESTORE,    /* The target has installed other data, and the source keeps its own. They may be one. */
     MOVE_KIND_COUNT,
 };
 
@@ -91,6 +94,9 @@ struct registry_move {
     /* Of a mirror whose home is lost: its copy lacks no migration from before that loss
      * (fleetd/scheduler/mirrors/tag.h); 0: no leader has found that. */
     uint64_t outage_tag;
+    /* Of a restore: the id that fleet-data has used. Of a mirror: that of the last restore on its home, or 0.
+     */
+    uint64_t restore_id;
     struct registry_move *prev, *next;
 };
 
@@ -120,11 +126,19 @@ static inline bool move_swaps_roles(const struct registry_move *move)
     return move->kind == MOVE_TO_MIRROR || move->kind == MOVE_SWITCHOVER;
 }
 
-/* Whether it has left a copy that may have writes which the home lacks. A revert can install that copy. */
+/* Whether it has left a copy that may have writes which the home lacks. A revert can install that copy,
+ * unless it is of a restore. */
 static inline bool move_has_kept_copy(const struct registry_move *move)
 {
     return move->phase == MOVE_KEPT ||
-           (move->phase == MOVE_DONE && (move_is_failover(move) || move->kind == MOVE_REVERT));
+           (move->phase == MOVE_DONE &&
+            (move_is_failover(move) || move->kind == MOVE_REVERT || move->kind == MOVE_RESTORE));
+}
+
+/* The id in the names of its work directories. */
+static inline uint64_t move_work_id(const struct registry_move *move)
+{
+    return move->kind == MOVE_RESTORE ? move->restore_id : move->id;
 }
 
 /* The machine on which a move or a mirror leaves a copy. */
@@ -145,6 +159,10 @@ const struct registry_move *registry_open_moves(const struct registry *registry)
 const struct registry_move *registry_past_moves(const struct registry *registry);
 const struct registry_move *registry_mirrors(const struct registry *registry);
 const struct registry_move *registry_move(const struct registry *registry, uint64_t id); /* Also a mirror. */
+
+/* The record of the restore with this restore_id, whose group has the unit; NULL: there is none. */
+const struct registry_move *registry_restore_of(const struct registry *registry, const char *unit,
+                                                uint64_t restore_id);
 
 /* The unit's move in COPYING, STOPPING or INSTALLING; NULL: there is none. */
 const struct registry_move *registry_move_of(const struct registry *registry, const char *unit);

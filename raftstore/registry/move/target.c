@@ -66,6 +66,10 @@ int registry_check_revert(const struct registry *registry, const struct move_gro
         (!strlist_has(&group->units, move_unit(kept)) && registry_unit(registry, move_unit(kept)) != NULL))
         return err_set(err, -EBUSY, "%s has no kept copy with that id: fleetctl status lists the copies",
                        unit);
+    if (kept->kind == MOVE_RESTORE)
+        return err_set(err, -EBUSY,
+                       "a restore has kept that copy, so run: fleetctl restore --undo=%" PRIu64 " %s",
+                       kept->restore_id, unit);
     if (streq(registry_recorded_home(registry, unit)->machine_id, move_keeper(kept)))
         return err_set(err, -EBUSY,
                        "that copy is on its present home, so move the unit away first: fleetctl move %s",

@@ -554,6 +554,38 @@ def restore_deleted_posts(judge: Judge) -> None:
         judge.require_serving(2, "the restore")
 
 
+@act(["stay", "move"], seeds="13")
+def undo_restore(judge: Judge, then: str) -> None:
+    """The restore keeps the mirror, and its undo finds the replaced data. The warning lists all that its advice deletes."""
+    def copies(text: object) -> set[str]:
+        return set(re.findall(r"\.fleet-move-\d+-", str(text)))
+
+    have_backup(judge)
+    assert judge.site.saved_at
+    unit, mirror = judge.site.data_unit("blog"), judge.site.mirror_host("blog")
+    posts = set(judge.site.get("blog", "/stored")["posts"])
+    with judge.interrupting("blog"):
+        with judge.without(*SITES):
+            output = judge.run(f"fleetctl restore --replace {unit}").output
+        judge.require_serving(2, "the restore")
+    require_round(judge, "blog", time.monotonic())
+    judge.require(3, judge.site.mirror_host("blog") is mirror, "the restore has ended the mirror")
+    with judge.interrupting("blog"):
+        with judge.without(*SITES):
+            if then == "move":
+                judge.run(f"fleetctl move {unit}")
+            judge.run(re.findall("To return to the earlier data: (.*)", output)[0])
+        judge.taken_back["posts"] = (judge.site.saved_at, time.monotonic())
+        judge.require_serving(2, "the undo")
+    lacking = posts - set(judge.site.get("blog", "/stored")["posts"])
+    judge.require(1, not lacking, f"the undo has not brought back {len(lacking)} posts")
+    [reason] = (problem["reason"] for problem in judge.site.problems()
+                if (problem["kind"], problem["unit"]) == ("old-data-kept", unit))
+    deleted = copies(re.findall("Would delete.*", judge.run(f"fleetctl clean --what=moved --dry-run {unit}").output))
+    judge.require(4, deleted == copies(reason) or f"all {len(deleted)} copies" in reason,
+                  f"clean would delete {deleted}, but the warning says: {reason}")
+
+
 @act(seeds="1")
 def restore_dropped_table(judge: Judge) -> None:
     have_backup(judge)

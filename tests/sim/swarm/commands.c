@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
+#include "protocol/move_task.h"
 #include "raftstore/registry/move/moves.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
@@ -399,6 +400,20 @@ static void move_state(const struct sim_deed *deed)
     swarm_change(host_a(deed), (struct change){"POST", "moves", body, .app = app_of(deed)});
 }
 
+/* Only the record: the simulated data stays as it is. */
+static void restore(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed);
+    const struct registry_home *home = registry_recorded_home(sim_truth(), unit);
+
+    if (home != NULL)
+        swarm_read(host_a(deed), "POST", "restores",
+                   json_pack("{s:s, s:I, s:s, s:o}", "unit", unit, "id",
+                             (json_int_t)(RESTORE_ID_MIN + deed->at_ms), "machineID", home->machine_id,
+                             "kept", http_json_texts(&home->directories)),
+                   NULL, NULL);
+}
+
 /* A simulated host shows no directories, so only a forced request deletes a copy. */
 static void clean_moved(const struct sim_deed *deed)
 {
@@ -639,6 +654,7 @@ const struct command swarm_commands[] = {
     {{"cancel-move", 1, move_state}, "POST moves", 0},
     {{"take-over", 1, move_state}, "POST moves", 0},
     {{"clean-moved", 1, clean_moved}, "POST clean-moved", 0},
+    {{"restore-data", 1, restore}, "POST restores", 0},
     {{"notify", 2, notify}, "PUT notices/", 6},
     {{"claim", 1, claim}, "PUT claims/", 16},
     {{"place", 4, place}, "POST placements", 1},

@@ -345,8 +345,8 @@ static void plan_mirrors(uint64_t chance)
 {
     static const char *const losses[] = {"power-cut", "power-cut", "isolate", "isolate", "stay-off",
                                          "stay-off",  "freeze",    "one-way", "suspend"};
-    static const char *const before[] = {"apply", "apply", "start",  "move-state", "move-state",
-                                         "drain", "drain", "rename", "stop",       "metadata"};
+    static const char *const before[] = {"apply", "apply",  "start", "move-state", "move-state",  "drain",
+                                         "drain", "rename", "stop",  "metadata",   "restore-data"};
     static const char *const during[] = {
         "take-over", "take-over", "take-over", "take-over",   "confirm-lost", "cancel-move",        "move",
         "apply",     "rename",    "clean",     "clean-moved", "destroy",      "transfer-leadership"};

@@ -233,6 +233,7 @@ static const struct {
     {"GET", "moves", false, VIEWER},
     {"POST", "moves", false, OPERATE},
     {"POST", "clean-moved", false, OPERATE},
+    {"POST", "restores", false, OPERATE},
     {"POST", "pull", false, OPERATE},
     {"GET", "releases", false, VIEWER},
     {"POST", "releases", false, OPERATE},

@@ -10,6 +10,7 @@
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/scheduler/checks/checks.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/move/moves.h"
 #include "tests/unit/support/api-world.h"
 
@@ -465,6 +466,109 @@ static void test_the_home_is_asked_before_an_old_copy_is_deleted(void **state)
     assert_null(registry_past_moves(world->registry));
 }
 
+#define RESTORE(id, machine, more) "{\"unit\":\"" DB "\",\"id\":" id ",\"machineID\":\"" machine "\"" more "}"
+#define KEPT                       ",\"kept\":[\"db\"]"
+#define ID_NEW                     "cccccccccccccccccccccccccccccccc"
+#define FIRST_ID                   "1800000000001"
+#define SECOND_ID                  "1800000000002"
+#define DISPLACED_DB               "\"displaced\":1,\"displacedCopies\":[{\"id\":" FIRST_ID ",\"path\":\"/var/lib/x\"}]"
+
+static struct world *begin_with_restore(void **state)
+{
+    struct world *world = *state;
+
+    world->machine_level = FEATURE_LEVEL;
+    begin(state);
+    ask(world, "POST", V1 "/restores", RESTORE(FIRST_ID, ID_A, KEPT));
+    assert_has(world, "\"settled\":true");
+    return world;
+}
+
+static void test_a_restore_is_recorded_once_with_its_machine(void **state)
+{
+    static const struct {
+        const char *body;
+        unsigned status;
+        const char *text;
+    } refused[] = {
+        {RESTORE("7", ID_A, KEPT), 400, "a restore needs an id of its own, with at least 13 digits"},
+        {RESTORE(SECOND_ID, ID_A, ",\"undoes\":" SECOND_ID), 400, "a restore needs an id of its own"},
+        {RESTORE(SECOND_ID, "cccc", KEPT), 404, "machine cccc does not exist"},
+        {RESTORE(SECOND_ID, ID_A, ",\"kept\":[\"other\"]"), 409,
+         "the group of db.service has no state directory or volume"},
+        {"{\"unit\":\"x.service\",\"id\":" SECOND_ID "}", 409, "x.service is no sticky unit with a home"},
+    };
+    struct world *world = begin_with_restore(state);
+
+    for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
+        ask(world, "POST", V1 "/restores", refused[i].body);
+        assert_error(world, refused[i].status, refused[i].text);
+    }
+    ask(world, "POST", V1 "/restores", RESTORE(FIRST_ID, ID_A, KEPT));
+    assert_null(registry_past_moves(world->registry)->next);
+    post(world, V1 "/homes", MOVE("copied", ID_B), HAS("true"));
+    ask(world, "GET", V1 "/data", NULL);
+    assert_has(world, "\"restores\":[{\"id\":" FIRST_ID ",\"machineID\":\"" ID_A "\"}]");
+    ask(world, "POST", V1 "/moves", "{\"unit\":\"" DB "\",\"kept\":" FIRST_ID "}");
+    assert_error(world, 409,
+                 "a restore has kept that copy, so run: fleetctl restore --undo=" FIRST_ID " db.service");
+
+    ask(world, "POST", V1 "/restores", RESTORE(SECOND_ID, ID_A, KEPT ",\"undoes\":" FIRST_ID));
+    assert_has(world, "\"settled\":false");
+    ask(world, "GET", V1 "/data", NULL);
+    assert_has(world, "\"restores\":[{\"id\":" SECOND_ID ",\"machineID\":\"" ID_B "\"}]");
+}
+
+static void test_a_dry_run_asks_the_machines_and_forgets_nothing(void **state)
+{
+    struct world *world = begin_with_restore(state);
+    const uint64_t id = registry_past_moves(world->registry)->id;
+
+    for (int is_dry = 1; is_dry >= 0; is_dry--) {
+        _cleanup_(freep) char *body = xasprintf("{\"unit\":\"" DB "\",\"id\":%" PRIu64 ",\"dryRun\":%s}", id,
+                                                is_dry ? "true" : "false");
+
+        post(world, V1 "/clean-moved", body, HAS("true"));
+        assert_int_equal(world->asked[0].request.is_dry_run, is_dry);
+        unit_answers(world, "{}", NULL);
+        assert_int_equal(world->status, 200);
+        assert_int_equal(registry_move(world->registry, id) != NULL, is_dry);
+    }
+}
+
+static void test_the_deletion_of_the_state_ends_the_record_of_a_restore(void **state)
+{
+    struct world *world = begin_with_restore(state);
+
+    post(world, V1 "/homes", MOVE("copied", ID_B), HAS("true"));
+    ask(world, "DELETE", V1 "/units/" DB, NULL);
+    for (int is_dry = 1; is_dry >= 0; is_dry--) {
+        _cleanup_(freep) char *body =
+            xasprintf("{\"unit\":\"" DB "\",\"displaced\":true,\"dryRun\":%s}", is_dry ? "true" : "false");
+
+        ask_raw(world, &(struct ask){"POST", V1 "/clean", .body = body});
+        assert_int_equal(world->asked[0].request.is_dry_run, is_dry);
+        unit_answers(world, "{}", NULL);
+        assert_int_equal(world->asked[0].request.is_dry_run, is_dry);
+        unit_answers(world, "{" DISPLACED_DB "}", NULL);
+        assert_has(world, "\"machineID\":\"" ID_A "\",\"path\":\"/var/lib/x\",\"restoreID\":" FIRST_ID);
+        assert_int_equal(registry_past_moves(world->registry) != NULL, is_dry);
+        assert_string_equal(home_of(world, DB), is_dry ? ID_B : "");
+    }
+}
+
+static void test_a_command_does_not_name_a_machine_by_a_shared_name(void **state)
+{
+    struct world *world = begin(state);
+
+    assert_string_equal(registry_machine_argument(world->registry, ID_B), "beta");
+    add_machine(world, ID_NEW, "beta", "10.0.0.3", 3);
+    assert_string_equal(registry_machine_argument(world->registry, ID_B), ID_B);
+    remove_machine(world, ID_B);
+    assert_string_equal(registry_machine_argument(world->registry, ID_B), ID_B);
+    assert_string_equal(registry_machine_argument(world->registry, ID_NEW), "beta");
+}
+
 /* moby#26445 */
 static void test_warnings(void **state)
 {
@@ -711,6 +815,14 @@ int main(void)
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_move_says_that_the_old_home_is_gone, world_setup_newest,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_restore_is_recorded_once_with_its_machine, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_dry_run_asks_the_machines_and_forgets_nothing,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_the_deletion_of_the_state_ends_the_record_of_a_restore,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_command_does_not_name_a_machine_by_a_shared_name,
+                                        world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_warnings, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_names_that_leave_var_lib_are_never_deleted, world_setup_newest,
                                         world_teardown),

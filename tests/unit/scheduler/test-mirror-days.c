@@ -604,6 +604,98 @@ static void test_the_advice_names_the_first_of_two_newer_copies(void **state)
     assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), first);
 }
 
+static void user_restores(uint64_t id, uint64_t undone_id)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.kind = MOVE_RESTORE;
+    body.unit = (char *)DB;
+    body.to = (char *)registry_recorded_home(w->registry, DB)->machine_id;
+    body.restore_id = id;
+    body.kept_id = undone_id;
+    body.directories = (char *[]){(char *)"db"};
+    body.n_directories = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    applies(w, &command);
+}
+
+static void test_a_restore_keeps_the_mirror_and_outdates_its_copy(void **state)
+{
+    unsigned before;
+
+    begin(AUTOMATIC);
+    before = rounds();
+    user_restores(1800000000000, 0);
+    assert_false(would_fail_over());
+    pass(2000);
+    assert_string_equal(records(), "mb");
+    assert_int_equal(rounds(), before + 1);
+    assert_true(would_fail_over());
+}
+
+/* The home's last message is older than the record. */
+static void home_dies_with_its_restore(bool was_leader)
+{
+    begin(AUTOMATIC);
+    loses_power(w, "a");
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    pass(1000);
+    user_restores(1800000000000, 0);
+    if (was_leader)
+        gets_new_leader("bc");
+    pass(2 * LOST_MS);
+    assert_waits("from before the latest update, job or restore");
+}
+
+static void test_no_failover_undoes_a_restore(void **state)
+{
+    in_both_roles(home_dies_with_its_restore);
+}
+
+static void test_the_warning_lists_all_that_clean_deletes(void **state)
+{
+    _cleanup_(freep) char *of_move = NULL;
+
+    begin(AUTOMATIC);
+    user_restores(1800000000000, 0);
+    pass(2000);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT),
+                 "host-a keeps the data that a restore has replaced, in .fleet-move-1800000000000");
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "fleetctl restore db.service --undo=1800000000000");
+    assert_null(strstr(problem(PROBLEM_OLD_DATA_KEPT), "copies"));
+
+    user_moves(MOVE_PLAIN, "c");
+    pass(15000);
+    of_move =
+        xasprintf("all 2 copies (--dry-run lists them), so look also at .fleet-move-%" PRIu64 "-* on host-a",
+                  last_move()->id);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), of_move);
+
+    user_restores(1800000000001, 0);
+    pass(15000);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "all 3 copies");
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "1800000000000-* on host-a (from before a restore)");
+    user_restores(1800000000002, 1800000000001);
+    pass(15000);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "all 3 copies");
+    assert_null(strstr(problem(PROBLEM_OLD_DATA_KEPT), "1800000000001"));
+}
+
+static void test_a_copy_on_a_lost_machine_is_not_for_clean(void **state)
+{
+    begin(AUTOMATIC);
+    user_restores(1800000000000, 0);
+    user_moves(MOVE_PLAIN, "b");
+    pass(15000);
+    loses_power(w, "a");
+    pass(2 * LOST_MS);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT),
+                 "if it will not return, run: fleetctl remove-machine host-a");
+    assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl list-machines");
+}
+
 /* The user may be in the middle of a restore. */
 static void test_the_mirror_of_a_stopped_unit_stays_beside_a_timer(void **state)
 {
@@ -837,6 +929,10 @@ int main(void)
         TEST(test_older_data_runs_and_the_newer_copy_can_be_taken),
         TEST(test_a_revert_keeps_the_copy_of_a_unit_that_has_left_the_group),
         TEST(test_the_advice_names_the_first_of_two_newer_copies),
+        TEST(test_a_restore_keeps_the_mirror_and_outdates_its_copy),
+        TEST(test_no_failover_undoes_a_restore),
+        TEST(test_the_warning_lists_all_that_clean_deletes),
+        TEST(test_a_copy_on_a_lost_machine_is_not_for_clean),
         TEST(test_the_mirror_of_a_stopped_unit_stays_beside_a_timer),
         TEST(test_data_that_returns_just_before_the_start_keeps_its_mirror),
         TEST(test_the_first_copy_of_a_move_does_not_join_the_rounds),

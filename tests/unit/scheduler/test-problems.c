@@ -24,6 +24,7 @@
 #define RESTARTS  PLAIN "Restart=always\n"
 #define ONESHOT   "[Service]\nType=oneshot\nExecStart=/bin/true\n"
 #define JOB       ONESHOT "[X-Fleet]\nRunOnce=yes\n"
+#define PIPED     "[Unit]\nRequires=fleet-pipe-once@1.service\n"
 #define SUCCEEDED FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED
 #define FAILED    FLEET__RUN_RESULT__RUN_RESULT_FAILED
 #define DAY_MS    (UINT64_C(24) * 3600 * 1000)
@@ -578,6 +579,28 @@ static void test_failed_job(void **state)
     user_starts(&w, X);
     assert_problems(&w, "");
     world_done(&w);
+}
+
+static void test_the_failure_of_a_piped_job_is_its_clients(void **state)
+{
+    static const struct {
+        const char *text, *problems;
+    } cases[] = {
+        {JOB "FailureLimitBurst=1\nRemoveAfterSec=1h\n" PIPED, ""},
+        {JOB "FailureLimitBurst=1\n" PIPED, "run-failed x.service"},
+        {JOB "FailureLimitBurst=1\nRemoveAfterSec=1h\n", "run-failed x.service"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world w;
+
+        begin(&w);
+        user_submits(&w, X, cases[i].text, LAUNCHED);
+        job_ends(&w, "a", X, FAILED);
+        advance(&w, 2000);
+        assert_problems(&w, cases[i].problems);
+        world_done(&w);
+    }
 }
 
 static void test_failed_run_of_a_timer_lasts_until_a_run_succeeds(void **state)
@@ -1181,6 +1204,7 @@ int main(void)
         cmocka_unit_test(test_a_unit_keeps_its_problem_while_its_peer_prepares_again),
         cmocka_unit_test(test_an_election_ends_no_problem_of_a_queued_job),
         cmocka_unit_test(test_failed_job),
+        cmocka_unit_test(test_the_failure_of_a_piped_job_is_its_clients),
         cmocka_unit_test(test_a_new_run_of_a_global_oneshot_ends_no_failure),
         cmocka_unit_test(test_failed_run_of_a_timer_lasts_until_a_run_succeeds),
         cmocka_unit_test(test_healthy_rollout_and_planned_pauses_are_no_problem),

@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/verbs/clean.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
+#include "fleetctl/changes/apply_request.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/stored_names.h"
+#include "fleetctl/verbs.h"
+#include "fleetctl/verbs/move_state.h"
+#include "protocol/limits.h"
+
+#define LEVEL_DRY_RUN 15 /* An older leader ignores "dryRun", and deletes. */
+
+/* Takes over 'body'. */
+static int post(struct ctl *ctl, const char *path, json_t *body, bool is_dry_run, json_t **ret,
+                struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *request = body;
+
+    if (is_dry_run)
+        json_object_set_new(request, "dryRun", json_true());
+    return ctl_api_call(ctl->api, "POST", path, request, API_ORDER_WAIT_MS_MAX, ret, err);
+}
+
+static void print_warnings(const json_t *reply)
+{
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
+}
+
+/* ---- the copies that the cluster has recorded ---- */
+
+bool clean_has_copy(const json_t *move)
+{
+    return !move_is_in(move, "failed") && !move_is_in(move, "discarding") &&
+           !(move_is_kind(move, "to-mirror") && move_is_in(move, "done") &&
+             ctl_api_text(move, "reason")[0] == '\0');
+}
+
+const char *clean_keeper(const json_t *move)
+{
+    return ctl_api_text(move, move_is_in(move, "kept") ? "to" : "from");
+}
+
+/* What a copy with the warning old-data-kept is; NULL: the home has all its writes. */
+static const char *describe_kept(const json_t *move)
+{
+    if (move_is_in(move, "kept"))
+        return "the copy of an earlier mirror";
+    if (move_is_kind(move, "failover"))
+        return "the data from before a failover";
+    if (move_is_kind(move, "revert"))
+        return "the data that a kept copy has replaced";
+    return move_is_kind(move, "restore") ? "the data that a restore has replaced" : NULL;
+}
+
+int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    _cleanup_(freep) char *from = ctl_machine_name(ctl, clean_keeper(move), NULL),
+                          *data = move_directories_text(move);
+    struct err err = {0};
+    const int r =
+        post(ctl, "clean-moved",
+             json_pack("{s:s, s:I, s:b}", "unit", unit, "id", ctl_api_number(move, "id"), "force", force),
+             ctl->options.dry_run, &reply, &err);
+    const char *reason =
+        ctl_api_flag(reply, "machineRemoved") ? "that machine was removed" : ctl_api_text(move, "reason");
+
+    if (r < 0 && ctl->options.dry_run)
+        return ctl_fail(&err, r, "Would keep the old copy of %s on %s", data, from);
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    print_warnings(reply);
+    if (reason[0] != '\0')
+        return ctl_error("An old copy of %s may be left on %s, and fleet %s: %s", data, from,
+                         ctl->options.dry_run ? "would forget it" : "has forgotten it now", reason);
+    if (ctl->options.dry_run)
+        print_line("Would delete .fleet-move-%" JSON_INTEGER_FORMAT "-* on %s, with %s: %s",
+                   ctl_api_number(move, "restoreID") ?: ctl_api_number(move, "id"), from, data,
+                   describe_kept(move) ?: "the copy that a move has left");
+    else
+        print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
+    return CTL_EXIT_DONE;
+}
+
+/* ---- the copies that only the machines know ---- */
+
+static void print_deleted(const char *unit, const json_t *reply)
+{
+    const json_int_t count = ctl_api_number(reply, "displaced");
+    _cleanup_(strbuf_done) struct strbuf hosts = {0};
+
+    JSON_FOREACH (host, json_object_get(reply, "displacedOn"))
+        strbuf_addf(&hosts, "%s%s", hosts.size > 0 ? ", " : " on ", json_string_value(host) ?: "");
+    if (count > 0)
+        print_line("Unit %s cleaned%s: deleted %" JSON_INTEGER_FORMAT
+                   " earlier cop%s that a restore or move had displaced",
+                   unit, hosts.text ?: "", count, count == 1 ? "y" : "ies");
+}
+
+/* 'moves' may be NULL. */
+static bool is_recorded(const json_t *moves, const json_t *copy)
+{
+    JSON_FOREACH (move, moves)
+        if (move_is_kind(move, "restore") &&
+            ctl_api_number(move, "restoreID") == ctl_api_number(copy, "restoreID") &&
+            streq(clean_keeper(move), ctl_api_text(copy, "machineID")))
+            return true;
+    return false;
+}
+
+/* Prints the copies of a dry run's reply that are not among 'moves', behind 'verb'. */
+static void print_found(struct ctl *ctl, const char *verb, const json_t *reply, const json_t *moves)
+{
+    const json_t *copies = json_object_get(reply, "displacedCopies");
+    const json_int_t unlisted = ctl_api_number(reply, "displaced") - (json_int_t)json_array_size(copies);
+
+    JSON_FOREACH (copy, copies) {
+        _cleanup_(freep) char *machine = ctl_machine_name(ctl, ctl_api_text(copy, "machineID"), NULL);
+
+        if (!is_recorded(moves, copy))
+            print_line("%s %s on %s: %s", verb, ctl_api_text(copy, "path"), machine,
+                       ctl_api_number(copy, "restoreID") != 0 ? "the data that a restore has replaced"
+                                                              : "the data that was in the way of a move");
+    }
+    if (unlisted > 0)
+        print_line("%s %" JSON_INTEGER_FORMAT " further copies that restores have replaced", verb, unlisted);
+}
+
+static bool has_unrecorded_restore(const json_t *reply, const json_t *moves)
+{
+    JSON_FOREACH (copy, json_object_get(reply, "displacedCopies"))
+        if (ctl_api_number(copy, "restoreID") != 0 && !is_recorded(moves, copy))
+            return true;
+    return false;
+}
+
+/* Only a leader that is too old for such copies returns no reply. */
+static int sweep(struct ctl *ctl, const char *unit, bool is_dry_run, json_t **ret)
+{
+    struct err err = {0};
+    const int r = post(ctl, "clean-moved", json_pack("{s:s, s:b}", "unit", unit, "displaced", true),
+                       is_dry_run, ret, &err);
+
+    return r < 0 && r != -ENOENT ? move_fail(ctl, &err, r, "cleaning", unit) : CTL_EXIT_DONE;
+}
+
+/* A user may follow a warning, which has not listed the data of a restore that is older than the records, or
+ * was interrupted. So a command that ends a warning leaves such data. */
+static int clean_displaced(struct ctl *ctl, const char *unit, const json_t *moves, bool ends_warning,
+                           json_t **ret)
+{
+    const bool is_dry_run = ctl->options.dry_run, is_careful = ends_warning && !ctl->options.force;
+    _cleanup_(json_decrefp) json_t *found = NULL;
+    json_int_t level = 0;
+    struct err err = {0};
+    const int r = is_careful ? apply_request_read_level(ctl, &level, &err) : 0;
+    int code;
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    code = is_dry_run || level >= LEVEL_DRY_RUN ? sweep(ctl, unit, true, &found) : CTL_EXIT_DONE;
+    if (code != CTL_EXIT_DONE)
+        return code;
+    if (is_careful && has_unrecorded_restore(found, moves)) {
+        print_found(ctl, is_dry_run ? "Would keep" : "Kept", found, moves);
+        print_warning("no warning has named that data, so only a second command, or --force, deletes it");
+        *ret = TAKE_PTR(found);
+    } else if (is_dry_run) {
+        print_found(ctl, "Would delete", found, moves);
+        *ret = TAKE_PTR(found);
+    } else {
+        code = sweep(ctl, unit, false, ret);
+        print_deleted(unit, *ret);
+    }
+    print_warnings(*ret);
+    return code;
+}
+
+/* ---- the command ---- */
+
+static int clean_moved(struct ctl *ctl, const char *unit)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL, *swept = NULL;
+    struct err err = {0};
+    const int r = ctl_api_query(ctl->api, "moves?unit=", unit, &reply, &err);
+    const json_t *moves = json_object_get(reply, "moves");
+    bool has_copy = false, ends_warning = false;
+    int worst = CTL_EXIT_DONE;
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    JSON_FOREACH (move, moves)
+        if (clean_has_copy(move)) {
+            has_copy = true;
+            ends_warning = ends_warning || describe_kept(move) != NULL;
+            worst = clean_copy(ctl, unit, move, ctl->options.force) ?: worst;
+        }
+    worst = worst ?: clean_displaced(ctl, unit, moves, ends_warning, &swept);
+    if (worst == CTL_EXIT_DONE && !has_copy && ctl_api_number(swept, "displaced") == 0)
+        print_line("No move has left an old copy of %s", unit);
+    return worst;
+}
+
+static void print_planned(struct ctl *ctl, const char *unit, const char *home, const char *paths,
+                          const json_t *reply)
+{
+    if (paths[0] != '\0')
+        print_line("Would delete %s on %s: the data of %s", paths, home, unit);
+    else
+        print_line(
+            "Would forget the home of %s, and delete nothing on %s, because no StateDirectory= is known",
+            unit, home);
+    JSON_FOREACH (id, json_object_get(reply, "mirrors")) {
+        _cleanup_(freep) char *machine = ctl_machine_name(ctl, json_string_value(id) ?: "", NULL);
+
+        print_line("Would delete the mirror's copy on %s", machine);
+    }
+    print_found(ctl, "Would delete", reply, NULL);
+}
+
+int clean_state(struct ctl *ctl, const char *unit, json_t *further)
+{
+    _cleanup_(freep) char *home = NULL, *paths = NULL;
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct err err = {0};
+    const int r = post(ctl, "clean",
+                       json_pack("{s:s, s:b, s:O*, s:o*}", "unit", unit, "displaced", true, "directories",
+                                 further, "force", ctl->options.force ? json_true() : NULL),
+                       ctl->options.dry_run, &reply, &err);
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    home = ctl_machine_name(ctl, ctl_api_text(reply, "machineID"), NULL);
+    paths = move_directories_text(reply);
+    if (ctl->options.dry_run)
+        print_planned(ctl, unit, home, paths, reply);
+    else if (paths[0] != '\0')
+        print_line("Unit %s cleaned on %s: deleted %s", unit, home, paths);
+    else
+        print_line(
+            "Unit %s has no home any more; nothing was deleted on %s, because no StateDirectory= is known",
+            unit, home);
+    print_warnings(reply);
+    if (!ctl->options.dry_run)
+        print_deleted(unit, reply);
+    fflush(stdout);
+    return CTL_EXIT_DONE;
+}
+
+static int check_dry_run(struct ctl *ctl)
+{
+    json_int_t level = 0;
+    struct err err = {0};
+    const int r = apply_request_read_level(ctl, &level, &err);
+
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving the cluster's feature level");
+    return level < LEVEL_DRY_RUN ? ctl_error("--dry-run waits until all hosts run fleet 3.3.0 or newer "
+                                             "(fleetctl list-machines says which do not)")
+                                 : CTL_EXIT_DONE;
+}
+
+int verb_clean(struct ctl *ctl, const struct strlist *args)
+{
+    const char *what = ctl->options.what ?: "";
+    int worst = CTL_EXIT_DONE;
+
+    if (!streq(what, "state") && !streq(what, "moved"))
+        return ctl_usage("clean needs --what=state, which deletes the units' data, or --what=moved, which "
+                         "deletes the old copies of moves; for other resources use "
+                         "systemctl clean on the machine");
+    for (size_t i = 0; i < args->count; i++)
+        if (application_is_argument(args->items[i]))
+            return ctl_usage("%s is an application: name its units (see fleetctl list-data --all)",
+                             args->items[i]);
+    if (ctl->options.dry_run && check_dry_run(ctl) != CTL_EXIT_DONE)
+        return CTL_EXIT_FAILED;
+    for (size_t i = 0; i < args->count; i++) {
+        _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[i]);
+        const int code = streq(what, "moved") ? clean_moved(ctl, name) : clean_state(ctl, name, NULL);
+
+        worst = code > worst ? code : worst;
+    }
+    return worst;
+}
