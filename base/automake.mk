@@ -7,6 +7,7 @@ base_libbase_a_SOURCES = \
 	base/bridge.c base/bridge.h \
 	base/cleanup.h \
 	base/directory.c base/directory.h \
+	base/disk_space.c base/disk_space.h \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
 	base/hash_free.h \

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "base/heap.h"
 #include "base/log.h"
 #include "fleetd/config/command_line.h"
@@ -172,6 +173,7 @@ int main(int argc, char **argv)
     struct err err = {0};
 
     forbid_core_files();
+    disk_claims_use(DISK_CLAIMS_DIRECTORY);
     if (options_parse(argc, argv, &options, &err) < 0) {
         fprintf(stderr, "%s\n", err.text);
         options_usage(stderr, argv[0]);

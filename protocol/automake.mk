@@ -8,6 +8,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/chunks.c protocol/chunks.h \
 	protocol/file_limits.h \
 	protocol/data_query.h \
+	protocol/disk_uses.h \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \
 	protocol/host_findings.h \

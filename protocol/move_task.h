@@ -45,7 +45,8 @@ enum move_task {
     /* The following ones are for mirrors, and have a MoveTask.mirror_id. */
     MOVE_TASK_SEND_ROUND,    /* "pauseMs" in the reply says how long the units were frozen. */
     MOVE_TASK_RECEIVE_ROUND, /* This reply and the next one have "empty": see move_task_directory_bit(). */
-    /* The reply has "hasCopy", and of that copy "ageMs" (0: unknown), "tag", and "copyWallMs" for people. */
+    /* The reply has "hasCopy", and of that copy "ageMs" (0: unknown), "tag", and "copyWallMs" for people.
+     * Since 3.3, "lacksSpace" says that the last round has failed for lack of space on this machine. */
     MOVE_TASK_LOOK,
     MOVE_TASK_TAKE_OVER,     /* Instead of MOVE_TASK_INSTALL: it installs the mirror's copy. */
     MOVE_TASK_BECOME_MIRROR, /* Instead of MOVE_TASK_RETIRE: the source's data becomes the mirror's copy. */

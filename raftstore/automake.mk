@@ -95,6 +95,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/releases/verdict.c raftstore/registry/releases/verdict.h \
 	raftstore/registry/replicas.c raftstore/registry/replicas.h \
 	raftstore/registry/retries.c \
+	raftstore/registry/revision_ranks.c raftstore/registry/revision_ranks.h \
 	raftstore/registry/revisions.c raftstore/registry/revisions.h \
 	raftstore/registry/rollouts.c \
 	raftstore/registry/rotation.c raftstore/registry/rotation.h \

@@ -18,6 +18,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "base/parse.h"
 #include "base/times.h"
 #include "base/utf8.h"
@@ -562,6 +563,7 @@ int main(int argc, char **argv)
     struct rlimit files;
     int r;
 
+    disk_claims_use(DISK_CLAIMS_DIRECTORY);
     if (argc == 5 && streq(argv[1], "import")) {
         r = import_run(argv[2], argv[3], argv[4], &err);
         return r < 0 ? report(r, &err) : 0;

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "base/parse.h"
 #include "base/times.h"
 #include "fleetd/worker/move/launcher.h"
@@ -258,6 +259,7 @@ int main(int argc, char **argv)
     struct err err = {0};
     int r = 0;
 
+    disk_claims_use(DISK_CLAIMS_DIRECTORY);
     if (streq(mode, LAUNCHER_OPTION))
         launcher_serve(argv[2]);
     else if (streq(mode, WATCHER_OPTION))

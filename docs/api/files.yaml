@@ -139,6 +139,7 @@ paths:
               listOffset: {$ref: Count, description: "The host wants the list of chunks from this offset."}
               wanted: {$ref: Count, description: "How many bytes to send next. With 0, repeat the request without bytes."}
         409: {$ref: Failure, description: "The reason is not-reserved or wrong-hash."}
+        429: {$ref: Failure, description: "The host is busy, or old revisions are making space on its disk. Repeat the request."}
         507: {$ref: Failure, description: "The host's disk is too full."}
 
   /fleet/v1/credentials:

@@ -16,6 +16,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
 	fleetd/agent/containers/host.h \
+	fleetd/agent/containers/graph_root.c fleetd/agent/containers/graph_root.h \
 	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \
 	fleetd/agent/containers/input.c fleetd/agent/containers/input.h \
 	fleetd/agent/containers/last_words.c fleetd/agent/containers/last_words.h \

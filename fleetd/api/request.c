@@ -538,12 +538,13 @@ struct catalog_view api_catalog_view(const struct api *api, struct store_server 
 }
 
 /* Answers the request if its command names a large file that is not on a majority of the voters. */
-static bool has_its_files(struct api_request *request, const Fleet__Command *command)
+static bool has_its_files(struct api_request *request, const Fleet__Command *command, bool is_dry_run)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
     const struct catalog_view view = api_catalog_view(request->api, servers);
     struct err err = {0};
-    const int r = catalog_admit_command(request->api->catalog, &view, command, &err);
+    const int r = is_dry_run ? catalog_check_dry_run(request->api->catalog, &view, command, &err)
+                             : catalog_admit_command(request->api->catalog, &view, command, &err);
 
     if (r < 0)
         api_answer_error(request, r == -EAGAIN ? 503 : 409, "%s", err.text);
@@ -606,10 +607,10 @@ static int propose(struct api_request *request, ProtobufCMessage *body, api_step
             request, 413,
             "the change is %zu bytes, the limit for one request is %u: split it into smaller requests", size,
             COMMAND_MAX);
-    if (is_dry_run) /* Its client uploads no files. */
-        return answer_dry_run(request, &command, applied);
-    if (!has_its_files(request, &command))
+    if (!has_its_files(request, &command, is_dry_run))
         return 0;
+    if (is_dry_run)
+        return answer_dry_run(request, &command, applied);
     request->applied = applied;
     request->proposed = true;
     ticket = ticket_new(request);

@@ -19,6 +19,7 @@ fleetd_filestore_libfilestore_a_SOURCES = \
 	fleetd/filestore/catalog/catalog.c fleetd/filestore/catalog/catalog.h \
 	fleetd/filestore/catalog/commands.c fleetd/filestore/catalog/commands.h \
 	fleetd/filestore/catalog/file_id.c fleetd/filestore/catalog/file_id.h \
+	fleetd/filestore/catalog/reach.c fleetd/filestore/catalog/reach.h \
 	fleetd/filestore/catalog/replication.c \
 	fleetd/filestore/catalog/retention.c \
 	fleetd/filestore/catalog/state.c fleetd/filestore/catalog/state.h \

@@ -129,8 +129,7 @@ static void on_barrier(enum store_outcome outcome, const struct registry_result 
             catalog_review_end(c->catalog, &view, &(struct catalog_orders){order_fetch, order_removal, c});
 
         if (dropped > 0)
-            log_notice("File store: dropped %zu file%s of old revisions, to stay within file_store_size",
-                       dropped, dropped == 1 ? "" : "s");
+            log_notice("File store: dropped %zu file%s of old revisions", dropped, dropped == 1 ? "" : "s");
     }
     c->in_barrier = c->reviewing = false;
 }
@@ -177,6 +176,8 @@ static bool take_report(struct coordinator *c, const struct peer *peer, const Fl
 
     if (report->kind == FLEET__STORE_REPORT_KIND__STORE_REPORT_LISTED)
         catalog_host_listed(c->catalog, peer->server_id);
+    if (report->kind == FLEET__STORE_REPORT_KIND__STORE_REPORT_SPACE)
+        catalog_host_measured(c->catalog, peer->server_id, report->budget, report->has_claim);
     if (!file_id_parse(report->file, &id))
         return true;
     switch (report->kind) {

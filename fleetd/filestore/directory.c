@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
@@ -21,6 +22,7 @@ static void list_entry(int directory_fd, const char *name, const struct stat *st
     const bool is_upload = str_has_suffix(name, SUFFIX_UPLOAD);
     struct file_id id;
 
+    listing->bytes += MAX((uint64_t)st->st_size, (uint64_t)st->st_blocks * S_BLKSIZE);
     if (file_id_parse(name, &id)) {
         GROW(listing->files, listing->capacity, listing->count + 1);
         listing->files[listing->count++] =
@@ -42,7 +44,10 @@ int directory_list(const char *directory, bool is_first, struct listing *ret, st
     DIRECTORY_FOREACH (entry, dir)
         if (fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) >= 0 && S_ISREG(st.st_mode))
             list_entry(dirfd(dir), entry->d_name, &st, is_first, ret);
-    return errno == 0 ? 0 : err_set(err, -errno, "cannot read %s: %m", directory);
+    if (errno != 0)
+        return err_set(err, -errno, "cannot read %s: %m", directory);
+    ret->disk = disk_space_at(directory);
+    return 0;
 }
 
 static int sync_directory(const char *path, struct err *err)

@@ -4,6 +4,7 @@
 
 #include <time.h>
 
+#include "base/disk_space.h"
 #include "base/err.h"
 #include "fleetd/filestore/catalog/file_id.h"
 
@@ -20,6 +21,8 @@ struct listing {
     struct listed_file *files;
     size_t count, capacity;
     bool has_uploads;
+    uint64_t bytes; /* Of all files, also the partial ones. */
+    struct disk_space disk;
 };
 
 /* Lists the complete files, and removes abandoned uploads. 'is_first': also removes the fetches of an earlier

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "base/hex.h"
 #include "base/size.h"
 
@@ -24,22 +25,30 @@ size_t file_piece_size(const struct file_id *id, uint64_t offset)
     return MIN(id->size - offset, FILE_PIECE_SIZE);
 }
 
-static int check_free(int fd, uint64_t size, uint64_t reserve, struct err *err)
+/* A write that is under way makes no claim: if it fails, the disk is so low that all history has to go. */
+static int check_free(int fd, uint64_t size, uint64_t reserve, bool claims, struct err *err)
 {
     _cleanup_(freep) char *size_text = NULL, *free_text = NULL, *reserve_text = NULL;
+    struct disk_space disk;
     struct statvfs fs;
-    uint64_t free_bytes;
+    int r;
 
     if (fstatvfs(fd, &fs) < 0)
         return err_set(err, -errno, "cannot get the free disk space: %m");
-    free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
-    if (fs.f_blocks == 0 || free_bytes >= size + reserve) /* Some file systems have no size. */
+    disk = (struct disk_space){.size = (uint64_t)fs.f_blocks * fs.f_frsize,
+                               .free = (uint64_t)fs.f_bavail * fs.f_frsize};
+    if (disk.size == 0 || (!claims && disk.free >= size + reserve)) /* Some file systems have no size. */
+        return 0;
+    r = claims ? disk_space_require(&disk, size + reserve) : -ENOSPC;
+    if (r == 0)
         return 0;
     size_text = size_format(size);
-    free_text = size_format(free_bytes);
+    free_text = size_format(disk.free);
     reserve_text = size_format(reserve);
-    return err_set(err, -ENOSPC, "not enough disk space: %s is needed, %s is free, and %s must stay free",
-                   size_text, free_text, reserve_text);
+    return err_set(
+        err, r, "not enough disk space: %s is needed, %s is free, and %s must stay free%s", size_text,
+        free_text, reserve_text,
+        r == -ENOSPC ? "; old revisions yield by themselves, so free other space, or enlarge the disk" : "");
 }
 
 int disk_allocate(int fd, uint64_t size, struct err *err)
@@ -49,7 +58,7 @@ int disk_allocate(int fd, uint64_t size, struct err *err)
 
     if (fstat(fd, &st) < 0)
         return err_set(err, -errno, "cannot examine the file: %m");
-    r = check_free(fd, size - MIN(size, (uint64_t)st.st_blocks * 512), DISK_RESERVE_BYTES, err);
+    r = check_free(fd, size - MIN(size, (uint64_t)st.st_blocks * 512), DISK_RESERVE_BYTES, true, err);
     if (r < 0 || size == 0)
         return r;
     if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)size) < 0 && errno != EOPNOTSUPP)
@@ -71,7 +80,7 @@ static int write_behind(int fd, uint64_t offset, size_t size)
 
 int disk_write(int fd, uint64_t offset, const void *bytes, size_t size, struct err *err)
 {
-    int r = check_free(fd, size, DISK_RESERVE_BYTES - DISK_WATCH_SLACK_BYTES, err);
+    int r = check_free(fd, size, DISK_RESERVE_BYTES - DISK_WATCH_SLACK_BYTES, false, err);
 
     for (size_t done = 0; r >= 0 && done < size;) {
         const ssize_t n = pwrite(fd, (const char *)bytes + done, size - done, (off_t)(offset + done));

@@ -17,7 +17,8 @@
 /* The size of the piece that begins at 'offset'. */
 size_t file_piece_size(const struct file_id *id, uint64_t offset);
 
-/* Allocates the blocks for 'size' bytes, without changing the file's size. -ENOSPC: they do not fit. */
+/* Allocates the blocks for 'size' bytes, without changing the file's size. -ENOSPC: they do not fit. -EAGAIN:
+ * they do not fit yet, but history may still make way (base/disk_space.h). */
 int disk_allocate(int fd, uint64_t size, struct err *err);
 
 /* Also fails with -ENOSPC if others have filled the disk meanwhile. The caller then removes the file, which

@@ -18,7 +18,7 @@ struct download_callbacks {
     /* About once a second while bytes arrive. It must not cancel a download. May be NULL. */
     void (*on_progress)(uint64_t bytes, void *data);
     /* The download has ended. -ENOENT: the sources do not have the file; -EAGAIN: they cannot be reached, or
-     * their copies are damaged; -ENOSPC and others: this host's disk. */
+     * their copies are damaged, or history may still make way; -ENOSPC and others: this host's disk. */
     void (*on_done)(int r, const char *why, void *data);
 };
 

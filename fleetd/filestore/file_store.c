@@ -41,6 +41,13 @@ static void on_lost(const struct file_id *id, void *data)
     keeper_report(files->keeper, FLEET__STORE_REPORT_KIND__STORE_REPORT_LOST, id);
 }
 
+static void on_measured(void *data)
+{
+    struct file_store *files = data;
+
+    keeper_report_space(files->keeper);
+}
+
 static void on_keeper_open(void *data)
 {
     struct file_store *files = data;
@@ -177,7 +184,8 @@ void file_store_cancel(struct file_fetch *fetch)
 struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const char *seed_dir,
                                   const struct local_machine *machine)
 {
-    static const struct local_store_callbacks local_callbacks = {.on_added = on_added, .on_lost = on_lost};
+    static const struct local_store_callbacks local_callbacks = {
+        .on_added = on_added, .on_lost = on_lost, .on_measured = on_measured};
     static const struct keeper_callbacks keeper_callbacks = {.on_open = on_keeper_open,
                                                              .on_verdict = on_verdict};
     struct file_store *files = NEW0(struct file_store);

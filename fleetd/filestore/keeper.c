@@ -59,6 +59,18 @@ void keeper_report(struct keeper *keeper, Fleet__StoreReportKind kind, const str
     report(keeper, kind, id, "");
 }
 
+void keeper_report_space(struct keeper *keeper)
+{
+    const struct store_space space = local_store_space(keeper->store);
+    Fleet__StoreReport message = FLEET__STORE_REPORT__INIT;
+
+    message.kind = FLEET__STORE_REPORT_KIND__STORE_REPORT_SPACE;
+    message.budget = space.budget;
+    message.has_claim = space.has_claim;
+    if (keeper->open)
+        message_send(keeper->conn, &message);
+}
+
 static void report_copy(const struct file_id *id, void *data)
 {
     keeper_report(data, FLEET__STORE_REPORT_KIND__STORE_REPORT_HAS, id);
@@ -182,6 +194,7 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         return;
     }
     keeper->open = true;
+    keeper_report_space(keeper);
     local_store_visit(keeper->store, report_copy, keeper);
     keeper_report(keeper, FLEET__STORE_REPORT_KIND__STORE_REPORT_LISTED, NULL);
     keeper->callbacks->on_open(keeper->data);

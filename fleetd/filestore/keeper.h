@@ -22,3 +22,4 @@ void keeper_follow(struct keeper *keeper, struct port *port, const char *address
 
 /* Does nothing without a connection, because the next one begins with a list of all copies. */
 void keeper_report(struct keeper *keeper, Fleet__StoreReportKind kind, const struct file_id *id);
+void keeper_report_space(struct keeper *keeper);

@@ -35,6 +35,8 @@ struct local_store {
     bool loaded, listing, stopped;
     bool has_uploads; /* The directory may have partial uploads. */
     uint64_t now_ms, listed_ms;
+    struct disk_space disk; /* This and the next one: at the last listing. */
+    uint64_t bytes;
 
     struct verification *verification;
     struct copy *verified; /* Its copy. */
@@ -97,6 +99,16 @@ bool local_store_is_loaded(const struct local_store *store)
 size_t local_store_count(const struct local_store *store)
 {
     return HASH_COUNT(store->copies);
+}
+
+/* The budget does not change when a copy comes or goes, so the leader cannot count a removal twice. */
+struct store_space local_store_space(const struct local_store *store)
+{
+    const uint64_t reach = store->disk.free + store->bytes, wanted = disk_space_wanted(&store->disk);
+
+    if (store->disk.size == 0)
+        return (struct store_space){.budget = UINT64_MAX};
+    return (struct store_space){reach > wanted ? reach - wanted : 0, store->disk.claimed != 0};
 }
 
 bool local_store_has(const struct local_store *store, const struct file_id *id)
@@ -276,6 +288,10 @@ static void on_listed(struct disk_job *base)
     store->has_uploads = job->listing.has_uploads;
     store->loaded = true;
     store->listing = false;
+    store->disk = job->listing.disk;
+    store->bytes = job->listing.bytes;
+    if (store->callbacks->on_measured != NULL)
+        store->callbacks->on_measured(store->data);
     verify_next(store, true);
 }
 
@@ -383,7 +399,7 @@ void local_store_tick(struct local_store *store, uint64_t now_ms)
 {
     store->now_ms = now_ms;
     if (!store->listing && (store->copies != NULL || store->has_uploads) &&
-        now_ms - store->listed_ms >= LIST_MS)
+        (now_ms - store->listed_ms >= LIST_MS || disk_claimed(store->disk.size) != store->disk.claimed))
         begin_listing(store);
     if (store->verification != NULL)
         verify_continue(store->verification);

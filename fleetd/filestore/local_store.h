@@ -19,9 +19,16 @@ enum partial_kind {
 
 struct local_store;
 
+/* As in catalog_host_measured(). */
+struct store_space {
+    uint64_t budget;
+    bool has_claim;
+};
+
 struct local_store_callbacks {
     void (*on_added)(const struct file_id *id, void *data);
     void (*on_lost)(const struct file_id *id, void *data); /* Not for local_store_remove(). */
+    void (*on_measured)(void *data);                       /* local_store_space() is new. May be NULL. */
 };
 
 /* Begins to read the directory. */
@@ -33,6 +40,7 @@ void local_store_free(struct local_store *store); /* When the loop has ended. */
 
 bool local_store_is_loaded(const struct local_store *store);
 size_t local_store_count(const struct local_store *store);
+struct store_space local_store_space(const struct local_store *store);
 bool local_store_has(const struct local_store *store, const struct file_id *id);
 void local_store_visit(const struct local_store *store, void (*visit)(const struct file_id *id, void *data),
                        void *data);

@@ -92,6 +92,8 @@ static void fail(struct upload *upload, int r, const struct err *err)
         local_store_abort(upload->all->store, &upload->id, PARTIAL_UPLOAD, TAKE_FD(upload->fd));
     if (r == -EBADMSG)
         reply_error(upload->request, 409, API_REASON_WRONG_HASH, err->text);
+    else if (r == -EAGAIN)
+        reply_error(upload->request, 429, "", err->text);
     else
         reply_error(upload->request, r == -ENOSPC || r == -EDQUOT ? 507 : 500, "", err->text);
     upload_free(upload);

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/api/credentials/certificates.h"
-#include "fleetd/filestore/catalog/catalog.h"
+#include "fleetd/filestore/catalog/reach.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/api_backend.h"
 #include "fleetd/leader/commands.h"
@@ -184,6 +184,17 @@ static void report_cluster_health(struct leader *leader)
         scheduler_set_missing_files(leader->scheduler, &missing);
 }
 
+static void note_drop(const char *unit, const char *text, void *data)
+{
+    const struct leader *leader = data;
+
+    log_notice("Unit %s: %s", unit, text);
+    if (registry_level(store_registry(leader->store)) >= FEATURE_LEVEL_DROPS)
+        scheduler_note_event(leader->scheduler, &(struct registry_event){.kind = EVENT_FILES_DROPPED,
+                                                                         .unit = (char *)unit,
+                                                                         .reason = (char *)text});
+}
+
 static void do_chores(struct leader *leader)
 {
     const struct registry_machine *self;
@@ -209,6 +220,7 @@ static void do_chores(struct leader *leader)
     leader_apply_changes(leader);
     removals_tick(leader->removals);
     report_cluster_health(leader);
+    catalog_tell_drops(api_catalog(leader->api), store_registry(leader->store), note_drop, leader);
     leader_check_ports(leader);
     leader_send_device_names(leader);
     host_clocks_report(&leader->host_clocks, leader->scheduler);

@@ -131,6 +131,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \
 	fleetd/scheduler/problems/legacy.c fleetd/scheduler/problems/legacy.h \
+	fleetd/scheduler/problems/low_disks.c fleetd/scheduler/problems/low_disks.h \
 	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \
 	fleetd/scheduler/problems/missing_files.c fleetd/scheduler/problems/missing_files.h \
 	fleetd/scheduler/problems/notices.c fleetd/scheduler/problems/notices.h \

@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/images/registry_auth.h"
 #include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/peers.h"
+#include "raftstore/registry/revision_ranks.h"
 
 void pod_list_members(const struct registry_unit *pod, const struct registry_content *content,
                       struct strlist *ret)
@@ -28,9 +29,13 @@ void pod_list_units(const struct registry *registry, const struct registry_unit 
     strlist_add(ret, pod->name);
 }
 
-/* A rollback to any revision of the history finds its image on the machine. */
-static void add_kept_images(const struct registry_unit *owner, const char *machine_id, struct strlist *ret)
+/* A rollback to any revision of the history finds its image on the machine, unless the disk was low. */
+static void add_kept_images(const struct registry_unit *owner, const char *machine_id,
+                            struct share_container *lists)
 {
+    _cleanup_(strlist_done) struct strlist firm = {0};
+    struct strlist *kept = &lists->kept_images;
+
     for (size_t i = 0; i < owner->revision_count; i++) {
         const struct registry_content *content = owner->revisions[i].content;
         const struct requirements *r = registry_requirements(owner, content);
@@ -38,9 +43,14 @@ static void add_kept_images(const struct registry_unit *owner, const char *machi
                                  ? strchr(r->quadlet->image, '@') + 1
                                  : registry_digest_on(content, r, machine_id);
 
-        if (digest[0] != '\0' && !strlist_has(ret, digest))
-            strlist_add(ret, digest);
+        if (digest[0] != '\0' && !strlist_has(kept, digest))
+            strlist_add(kept, digest);
+        if (!rank_yields_to_disk(revision_rank(owner, &owner->revisions[i])))
+            strlist_add(&firm, digest);
     }
+    for (size_t i = 0; i < kept->count; i++)
+        if (!strlist_has(&firm, kept->items[i]))
+            strlist_add(&lists->old_images, kept->items[i]);
 }
 
 void share_container_fill(const struct registry *registry, const char *machine_id,
@@ -60,15 +70,18 @@ void share_container_fill(const struct registry *registry, const char *machine_i
     host_names_list(registry, unit, content, &lists->needed_hosts);
     ret->needed_hosts = lists->needed_hosts.items;
     ret->n_needed_hosts = lists->needed_hosts.count;
-    add_kept_images(registry_history_owner(registry, unit), machine_id, &lists->kept_images);
+    add_kept_images(registry_history_owner(registry, unit), machine_id, lists);
     ret->kept_images = lists->kept_images.items;
     ret->n_kept_images = lists->kept_images.count;
+    ret->old_images = lists->old_images.items;
+    ret->n_old_images = lists->old_images.count;
 }
 
 void share_container_done(struct share_container *lists)
 {
     free(lists->registry_auth);
     strlist_done(&lists->kept_images);
+    strlist_done(&lists->old_images);
     strlist_done(&lists->needed_hosts);
 }
 

@@ -16,7 +16,7 @@ const char *unit_exit_advice(const struct registry_unit *unit);
 
 /* The lists that a ShareUnit borrows. */
 struct share_container {
-    struct strlist kept_images, needed_hosts;
+    struct strlist kept_images, old_images, needed_hosts;
     char *registry_auth;
 };
 

@@ -49,6 +49,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/streams/streams.c fleetd/worker/streams/streams.h \
 	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
 	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
+	fleetd/worker/usage/disk_uses.c fleetd/worker/usage/disk_uses.h \
 	fleetd/worker/usage/disks.c fleetd/worker/usage/disks.h \
 	fleetd/worker/usage/host_state.c fleetd/worker/usage/host_state.h \
 	fleetd/worker/usage/measure.c fleetd/worker/usage/measure.h \

@@ -309,14 +309,12 @@ static void fill_health(Fleet__HostHealth *health, void *data)
 {
     const struct worker *worker = data;
     const struct host_state *state = usage_host_state(worker->usage);
-    const struct disk *low = disks_low(usage_disks(worker->usage));
     const struct lost_ip *lost = local_machine_lost_ip(worker->machine);
 
     health->systemd_lost = !agent_bus_connected(worker->agent);
     health->disk_low = state->disk_low;
     health->disk_free = state->disk_low ? state->disk_free : 0;
-    health->full_disk = low->path ?: (char *)"";
-    health->full_disk_free = low->free;
+    disks_fill_health(usage_disks(worker->usage), health);
     health->routed_ranges = state->routed_ranges;
     health->reboot_required = state->reboot_required;
     health->findings = (char *)state->findings;

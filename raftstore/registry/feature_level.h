@@ -164,6 +164,8 @@
 #define FEATURE_LEVEL_URL_VERDICTS 15u
 /* The event unit.lease-stopped. */
 #define FEATURE_LEVEL_LEASE_STOPS 15u
+/* The event unit.files-dropped. */
+#define FEATURE_LEVEL_DROPS 15u
 /* A Compose service changes between one container and replicas (successors.h), or gets a timer. */
 #define FEATURE_LEVEL_SUCCESSORS 15u
 /* The record of releases, and the rollback of an application (releases/releases.h). */

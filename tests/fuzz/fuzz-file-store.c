@@ -236,7 +236,7 @@ static void run(const uint8_t *data, size_t size, struct disk_queue *queue)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct local_store_callbacks callbacks = {on_added, on_lost};
+    static const struct local_store_callbacks callbacks = {.on_added = on_added, .on_lost = on_lost};
     char directory[] = "/tmp/fleet-fuzz-file-store.XXXXXX";
     struct disk_queue *queue;
 

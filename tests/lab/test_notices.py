@@ -62,7 +62,8 @@ def test_disks(cluster: Cluster) -> None:
 
     host.run(["dd", "if=/dev/zero", "of=/var/lib/db/more", "bs=100K", "count=170"])
     [problem] = wait_problems(cluster, host, "disk-low")
-    assert problem["reason"] == "only 0 MiB are free for /var/lib/db", problem
+    assert problem["reason"].startswith("only 0 MiB are free for /var/lib/db; that disk uses 19"), problem
+    assert problem["reason"].endswith("M for the data of db.service"), problem
     [machine] = ask(cluster, host, "top")["machines"]
     assert (machine["diskPath"], machine["diskSize"]) == ("/var/lib/db", 20 << 20) and machine["diskFree"] < 1 << 20, machine
     host.run(["rm", "/var/lib/db/more"])

@@ -93,11 +93,12 @@ static int compare_names(const void *left, const void *right)
     return strcmp(a->id.name, b->id.name);
 }
 
-/* The order of a real directory must not change a run. */
+/* Neither the order of a real directory nor the space of a real disk may change a run. */
 int __wrap_directory_list(const char *directory, bool is_first, struct listing *ret, struct err *err)
 {
     const int r = __real_directory_list(directory, is_first, ret, err);
 
+    ret->disk = (struct disk_space){0};
     if (ret->count > 0)
         qsort(ret->files, ret->count, sizeof *ret->files, compare_names);
     return r;

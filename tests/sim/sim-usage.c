@@ -60,11 +60,8 @@ void disks_want(struct disks *disks, const Fleet__ShareUnit *wanted, size_t want
 {
 }
 
-const struct disk *disks_low(struct disks *disks)
+void disks_fill_health(struct disks *disks, Fleet__HostHealth *health)
 {
-    static const struct disk none;
-
-    return &none;
 }
 
 void usage_ask(struct usage *usage, const Fleet__HostRequest *request)

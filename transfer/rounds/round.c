@@ -409,6 +409,20 @@ static void note_comparison(struct slots *slots, uint64_t end_slice)
         note->compare_ms = note->moment_ms + COMPARE_MS - end_slice * SLICE_MS;
 }
 
+static int receive_spare(struct slots *slots, struct site *sites, size_t count,
+                         const struct greeting *greeting, struct err *err)
+{
+    int r = open_spare(slots, greeting, err);
+
+    if (r < 0)
+        return r;
+    r = transfer_receive_slot(sites, count, slots_name(slots->spare), slots->note.salts[slots->spare],
+                              slots->is_listed ? &slots->digests[slots->spare] : NULL, err);
+    if (slots_note_space(sites, count, r))
+        slots_give_up_spare(slots, sites, count);
+    return r;
+}
+
 int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err)
 {
     const uint64_t moment_ms = now_ms();
@@ -423,9 +437,7 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, 
     if (r >= 0 && verdict.kind == ROUND_UNCHANGED && slots.note.digest == 0)
         return err_set(err, -EPROTO, "the other machine has sent an invalid order");
     if (r >= 0 && verdict.kind != ROUND_UNCHANGED)
-        r = open_spare(&slots, &greeting, err)
-                ?: transfer_receive_slot(sites, count, slots_name(slots.spare), slots.note.salts[slots.spare],
-                                         slots.is_listed ? &slots.digests[slots.spare] : NULL, err);
+        r = receive_spare(&slots, sites, count, &greeting, err);
     if (r < 0)
         return r;
     note_moment(&slots.note, verdict.kind != ROUND_UNCHANGED, moment_ms, tag);
@@ -442,7 +454,9 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, 
     /* The next round repairs the other slot. */
     slots.note.digest = slots.is_damaged || end_slice > 0 ? 0 : be64toh(verdict.digest);
     memcpy(slots.note.sender, greeting.boot_id, SCAN_SALT_SIZE);
-    return slots_commit(&slots, sites, count, err);
+    r = slots_commit(&slots, sites, count, err);
+    (void)slots_note_space(sites, count, r);
+    return r;
 }
 
 int round_describe_copy(struct site *sites, size_t count, bool may_swap, struct err *err)
@@ -456,6 +470,7 @@ int round_describe_copy(struct site *sites, size_t count, bool may_swap, struct 
     transfer_publish(&(struct transfer_progress){
         .generation = slots.generation,
         .is_damaged = slots.is_damaged,
+        .lacks_space = slots_lack_space(slots.id),
         .has_copy = slots.has_copy || slots_have_old_data(sites, count),
         .age_ms = slots.note.moment_ms != 0 ? now_ms() - slots.note.moment_ms + 1 : 0,
         .copy_wall_ms = slots.wall_ms,

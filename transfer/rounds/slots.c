@@ -7,6 +7,7 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <syslog.h>
 #include <time.h>
 
@@ -24,6 +25,7 @@
 #define RECORD_FORMAT "slot=%u sites=%" PRIx64 " time=%" PRIu64 "\n"
 #define RECORD_REST   "generation=%" PRIu64 " digests=%" PRIx64 ",%" PRIx64 "\n" /* Not in version 3.1. */
 #define NOTE_PATH     MOVES_DIRECTORY "/%" PRIu64 ".note"
+#define FULL_PATH     MOVES_DIRECTORY "/%" PRIu64 ".full" /* It exists while slots_lack_space() holds. */
 
 /* Idle rounds spend at most this share of a processor on looking for damage. */
 #define VERIFY_SHARE 5000u
@@ -269,6 +271,50 @@ int slots_verify(struct slots *slots, const struct site *sites, size_t count, bo
     return slots_write_note(slots, err);
 }
 
+/* ---- space ---- */
+
+bool slots_lack_space(uint64_t id)
+{
+    _cleanup_(freep) char *path = xasprintf(FULL_PATH, id);
+
+    return access(path, F_OK) == 0;
+}
+
+/* rsync's status does not tell why it has failed. */
+static bool has_lacked_space(const struct site *sites, size_t count, int result)
+{
+    for (size_t i = 0; i < count && result < 0; i++)
+        if (sites[i].parent >= 0 && local_copy_is_disk_low(sites[i].parent))
+            return true;
+    return result == -ENOSPC;
+}
+
+bool slots_note_space(const struct site *sites, size_t count, int result)
+{
+    _cleanup_(freep) char *path = xasprintf(FULL_PATH, sites[0].mirror_id);
+    const bool lacks_space = has_lacked_space(sites, count, result);
+
+    if (lacks_space)
+        (void)mknod(path, S_IFREG | 0600, 0);
+    else
+        (void)unlink(path);
+    return lacks_space;
+}
+
+void slots_give_up_spare(const struct slots *slots, const struct site *sites, size_t count)
+{
+    syslog(LOG_WARNING,
+           "The disk has no space for the mirror of %s, so fleet deletes the unfinished copy, and keeps any "
+           "complete one",
+           sites[0].name);
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(closep) int work = site_find_work(&sites[i], slots->id);
+
+        if (work >= 0)
+            (void)state_tree_delete_at(work, slots_name(slots->spare), NULL);
+    }
+}
+
 /* ---- rounds ---- */
 
 uint64_t slots_spare_token(const struct slots *slots, const struct site *sites, size_t count)
@@ -283,6 +329,8 @@ void slots_seed(const struct site *site, int work, const char *name, const struc
     _cleanup_(closep) int mirror = site_find_work(site, site->mirror_id), complete = -1, copy = -1;
     struct record record;
 
+    if (only == NULL && slots_lack_space(site->mirror_id)) /* It would fill the disk before any check. */
+        return;
     if (!record_read(site->mirror_id, &record) ||
         (renameat(mirror, slots_name(!record.slot), work, name) < 0 && mkdirat(work, name, 0700) < 0))
         return;
@@ -410,7 +458,7 @@ int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err
     return shadow < 0 ? fail(err) : shadow;
 }
 
-/* The rosters, backlogs and stamps of a large tree take much of /run. */
+/* The rosters, backlogs and stamps of a large tree take much of /run. The pattern also matches FULL_PATH. */
 static void forget_home(uint64_t id)
 {
     _cleanup_(freep) char *pattern = xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".[0-9a-f]*", id);

@@ -68,6 +68,13 @@ int slots_check_copy(const struct site *site, int copy, struct err *err);
 /* Makes the spare slot the complete one. It has the sites with 'is_complete'. */
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err);
 
+/* Whether the last round that has tried to write here has failed for lack of space. */
+bool slots_lack_space(uint64_t id);
+/* Records and returns that, from the result of a round's writes. */
+bool slots_note_space(const struct site *sites, size_t count, int result);
+/* Gives the spare slot's space back to the host's units. Only after a transfer into it has failed. */
+void slots_give_up_spare(const struct slots *slots, const struct site *sites, size_t count);
+
 /* Creates or updates the directory 'name' in 'work' for a copy that is about to be received, from the site's
  * complete slot, so that no data is sent twice. It stays empty or incomplete if that fails. 'only' is as in
  * scan_list(). */

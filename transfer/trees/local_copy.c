@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <linux/limits.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/statvfs.h>
@@ -15,6 +16,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
+#include "base/disk_space.h"
 #include "base/name_map.h"
 #include "base/size.h"
 #include "base/times.h"
@@ -43,6 +45,8 @@ struct copier {
 
 /* ---- space ---- */
 
+#define SPACE_POLL_MS 250
+
 /* The file store's reserve; a small file system keeps a quarter. The copy may grow a little after its first
  * pass, so that a move which has passed this check does not fail after the stop. */
 static uint64_t reserve_of(const struct statvfs *disk, bool has_begun)
@@ -59,18 +63,32 @@ bool local_copy_is_disk_low(int fd)
     return fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve_of(&disk, false) / 2;
 }
 
+/* Only a first pass waits for history to make way, because units may be stopped during a later one. */
 static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_begun, struct err *err)
 {
     _cleanup_(freep) char *needed = size_format(size), *left = NULL, *kept = NULL;
-    struct statvfs disk;
     uint64_t space, reserve;
 
-    if (fstatvfs(copy, &disk) < 0)
-        return err_set(err, -EIO, "cannot examine the disk: %s", strerror(errno));
-    space = (uint64_t)disk.f_bavail * disk.f_frsize + replaced;
-    reserve = reserve_of(&disk, has_begun);
-    if (size <= space && reserve <= space - size)
-        return 0;
+    for (;;) {
+        struct disk_space disk;
+        struct statvfs fs;
+        int r;
+
+        if (fstatvfs(copy, &fs) < 0)
+            return err_set(err, -EIO, "cannot examine the disk: %s", strerror(errno));
+        disk = (struct disk_space){.size = (uint64_t)fs.f_blocks * fs.f_frsize,
+                                   .free = (uint64_t)fs.f_bavail * fs.f_frsize};
+        space = disk.free + replaced;
+        reserve = reserve_of(&fs, has_begun);
+        if (size > UINT64_MAX - reserve) /* Another host has named it. */
+            break;
+        r = disk_space_require(&disk, size + reserve - MIN(replaced, size + reserve));
+        if (r == 0)
+            return 0;
+        if (r != -EAGAIN || has_begun)
+            break;
+        (void)poll(NULL, 0, SPACE_POLL_MS);
+    }
     left = size_format(space);
     kept = size_format(reserve);
     return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space, and %s must stay free",

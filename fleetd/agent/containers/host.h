@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "base/disk_space.h"
 #include "base/name_map.h"
 #include "fleetd/agent/containers/device_watch.h"
 
@@ -25,4 +26,6 @@ struct agent_podman {
     struct device_watch devices;
     struct podman_task *sweep; /* The present task of sweep.c; NULL: none. */
     bool sweep_removes;        /* Otherwise it lists the images. */
+    struct disk_space disk;    /* Of Podman's storage. It is measured only while that matters. */
+    uint64_t measure_ms;       /* When it is measured next. */
 };

@@ -4,10 +4,12 @@
 #include "fleetd/agent/containers/owned.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/directory.h"
 #include "base/log.h"
+#include "base/times.h"
 #include "fleetd/agent/containers/disk.h"
 
 static struct owned_thing *find(const struct agent *agent, const char *kind, const char *name)
@@ -45,6 +47,12 @@ static int save(const struct agent *agent, const struct owned_thing *thing, stru
     return podman_file_write(agent->podman.owned_directory, thing->token, text, strlen(text), err);
 }
 
+static bool is_token(const char *name)
+{
+    return str_has_prefix(name, OWNED_IMAGE) || str_has_prefix(name, OWNED_SECRET) ||
+           str_has_prefix(name, OWNED_NETWORK);
+}
+
 void owned_load(struct agent *agent)
 {
     _cleanup_(closedirp) DIR *dir = opendir(agent->podman.owned_directory);
@@ -52,10 +60,15 @@ void owned_load(struct agent *agent)
     DIRECTORY_FOREACH (entry, dir) {
         const char *token = entry->d_name;
         _cleanup_(freep) char *text = podman_file_read(agent->podman.owned_directory, token);
+        struct owned_thing *thing;
+        struct stat st;
 
-        if (text != NULL && (str_has_prefix(token, OWNED_IMAGE) || str_has_prefix(token, OWNED_SECRET) ||
-                             str_has_prefix(token, OWNED_NETWORK)))
-            strlist_add_split(&add(agent, "", token)->names, text, '\n');
+        if (text == NULL || !is_token(token))
+            continue;
+        thing = add(agent, "", token);
+        strlist_add_split(&thing->names, text, '\n');
+        if (fstatat(dirfd(dir), token, &st, 0) == 0)
+            thing->pulled_wall_ms = (uint64_t)st.st_mtime * 1000;
     }
 }
 
@@ -110,6 +123,7 @@ void owned_note_pull(struct agent *agent, const struct image *image, const char 
     if (thing == NULL)
         thing = add(agent, OWNED_IMAGE, image->id);
     thing->due_ms = 0;
+    thing->pulled_wall_ms = wall_ms();
     agent->prepare.collect_due = true;
     for (size_t i = 0; i < image->tags.count; i++)
         if (!is_foreign_tag(agent, image->tags.items[i], listing))
@@ -126,14 +140,42 @@ void owned_forget(struct agent *agent, struct owned_thing *thing)
     thing_free(agent, thing);
 }
 
-bool owned_is_used(const struct owned_thing *thing, const struct strlist *used)
+static bool has_digest(const struct owned_thing *thing, const char *token, const char *kind)
 {
-    for (size_t i = 0; i < used->count; i++) {
-        const char *token = used->items[i];
+    return str_has_prefix(token, kind) && strlist_has(&thing->names, token + strlen(kind));
+}
 
-        if (streq(token, thing->token) ||
-            (str_has_prefix(token, KEPT_DIGEST) && strlist_has(&thing->names, token + strlen(KEPT_DIGEST))))
-            return true;
+enum owned_use owned_use_of(const struct owned_thing *thing, const struct strlist *used)
+{
+    enum owned_use use = OWNED_UNUSED;
+
+    for (size_t i = 0; i < used->count; i++) {
+        if (streq(used->items[i], thing->token) || has_digest(thing, used->items[i], KEPT_DIGEST))
+            return OWNED_NEEDED;
+        if (has_digest(thing, used->items[i], OLD_DIGEST))
+            use = OWNED_HISTORY;
     }
-    return false;
+    return use;
+}
+
+static bool may_yield(const struct owned_thing *thing, uint64_t now_ms, uint64_t now_wall_ms)
+{
+    if (!str_has_prefix(thing->token, OWNED_IMAGE) || (thing->due_ms == 0 && !thing->is_history))
+        return false;
+    return now_ms >= thing->spared_ms && now_wall_ms - thing->pulled_wall_ms >= OWNED_IMAGE_DELAY_MS;
+}
+
+static bool yields_before(const struct owned_thing *a, const struct owned_thing *b)
+{
+    return a->is_history != b->is_history ? b->is_history : a->pulled_wall_ms < b->pulled_wall_ms;
+}
+
+struct owned_thing *owned_first_to_yield(const struct agent *agent, uint64_t now_ms, uint64_t now_wall_ms)
+{
+    struct owned_thing *first = NULL;
+
+    for (struct owned_thing *thing = agent->podman.owned; thing != NULL; thing = thing->next)
+        if (may_yield(thing, now_ms, now_wall_ms) && (first == NULL || yields_before(thing, first)))
+            first = thing;
+    return first;
 }

@@ -12,12 +12,22 @@
 #define OWNED_SECRET  "secret="
 #define OWNED_NETWORK "network="
 #define KEPT_DIGEST   "digest=" /* The token of an image that a rollback would need. */
+#define OLD_DIGEST    "old="    /* The same for history, which yields on a low disk. */
+
+/* An unused image stays this long, because a unit that has just left may come back. A new image stays this
+ * long even on a low disk, because a release pulls it before any unit has it. */
+#define OWNED_IMAGE_DELAY_MS 30000u
+
+enum owned_use { OWNED_UNUSED, OWNED_HISTORY, OWNED_NEEDED };
 
 struct owned_thing {
     char *token;
-    struct strlist names; /* Of an image: the tags that fleet's pulls have given it, and its digests. */
-    uint64_t due_ms;      /* When to remove it; 0: it is in use. */
-    bool is_leaving;      /* The present task of sweep.c removes it. */
+    struct strlist names;    /* Of an image: the tags that fleet's pulls have given it, and its digests. */
+    uint64_t due_ms;         /* When to remove it; 0: it is in use. */
+    bool is_history;         /* Only old revisions use it. */
+    uint64_t pulled_wall_ms; /* Of an image. */
+    uint64_t spared_ms;      /* Its removal has failed, so it does not yield before this time. */
+    bool is_leaving;         /* The present task of sweep.c removes it. */
     struct owned_thing *prev, *next;
 };
 
@@ -36,4 +46,8 @@ void owned_note_pull(struct agent *agent, const struct image *image, const char 
 void owned_forget(struct agent *agent, struct owned_thing *thing);
 
 /* 'used' has the tokens of the step. */
-bool owned_is_used(const struct owned_thing *thing, const struct strlist *used);
+enum owned_use owned_use_of(const struct owned_thing *thing, const struct strlist *used);
+
+/* The image that a low disk loses next: an unused one, or else the oldest one of history. NULL: there is
+ * none. 'now_ms' is the loop's time. */
+struct owned_thing *owned_first_to_yield(const struct agent *agent, uint64_t now_ms, uint64_t now_wall_ms);

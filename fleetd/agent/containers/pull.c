@@ -8,6 +8,10 @@
 
 #define SEEN_MAX 1024u
 
+/* Podman's status does not tell why a pull has failed, and it deletes the pieces at once. So the disk counts
+ * as the cause if a measurement during the pull has found less than this. */
+#define NEARLY_FULL_BYTES (UINT64_C(512) << 20)
+
 enum pull_state {
     PULL_LOOKING,
     PULL_PULLING,
@@ -34,6 +38,8 @@ struct image_pull {
     struct image image;
     char *tag_list; /* The output of DESCRIBING; NULL: digests are not compared. */
     size_t digest;  /* The index of the image's digest that is tried, or was found. */
+    bool has_met_full_disk, has_waited;
+    uint64_t resume_ms; /* It has no task, and waits for space at least until then; 0: it does not. */
     struct image_pull *prev, *next;
 };
 
@@ -205,11 +211,50 @@ static void on_done(struct image_pull *pull, const char *output)
     }
 }
 
+/* The image's size is unknown, so it claims the whole disk. */
+static void await_space(struct image_pull *pull)
+{
+    const struct disk_space *disk = &pull->agent->podman.disk;
+
+    (void)disk_space_require(disk, disk->size);
+    pull->has_waited = true;
+    pull->resume_ms = uv_now(pull->agent->loop) + DISK_YIELD_MS;
+    set_result(pull, PREPARE_WAITING, "making space for %s", pull->source);
+}
+
+bool image_pulls_are_busy(const struct agent *agent)
+{
+    for (const struct image_pull *pull = agent->podman.pulls; pull != NULL; pull = pull->next)
+        if (pull->resume_ms == 0)
+            return true;
+    return false;
+}
+
+void image_pulls_note_disk(struct agent *agent)
+{
+    const struct disk_space *disk = &agent->podman.disk;
+
+    for (struct image_pull *pull = agent->podman.pulls; pull != NULL; pull = pull->next)
+        if (disk->size != 0 && disk->free < NEARLY_FULL_BYTES)
+            pull->has_met_full_disk = true;
+}
+
+void image_pulls_resume(struct agent *agent)
+{
+    for (struct image_pull *pull = agent->podman.pulls; pull != NULL; pull = pull->next)
+        if (pull->resume_ms != 0 && uv_now(agent->loop) >= pull->resume_ms) {
+            pull->resume_ms = 0;
+            enter(pull, PULL_PULLING, pull->source);
+        }
+}
+
 static void on_failed(struct image_pull *pull, const char *why)
 {
     if (pull->state == PULL_VERIFYING && try_next_digest(pull))
         return;
-    if (pull->source != NULL)
+    if (pull->state == PULL_PULLING && pull->has_met_full_disk && !pull->has_waited)
+        await_space(pull);
+    else if (pull->source != NULL)
         set_result(pull, PREPARE_FAILED, "cannot pull %s: %s", pull->source, why);
     else
         set_result(pull, PREPARE_FAILED, "cannot find the image %s, which fleet does not pull: %s",
@@ -218,7 +263,7 @@ static void on_failed(struct image_pull *pull, const char *why)
 
 enum prepare_result image_pull_advance(struct image_pull *pull, const char **ret_text)
 {
-    while (pull->result == PREPARE_WAITING) {
+    while (pull->result == PREPARE_WAITING && pull->resume_ms == 0) {
         _cleanup_(freep) char *copy = NULL;
         const char *text;
         const enum prepare_result result = podman_task_result(pull->task, &text);

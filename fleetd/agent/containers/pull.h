@@ -6,7 +6,8 @@
  * The last three find the digest of a tag. A host knows an image by each list that ever had it, and by a
  * digest of its own if it has built it. DESCRIBING asks the registry for the tag's list, COMPARING for that
  * of one digest, and VERIFYING pulls a digest with an equal list, unless the image has that name already. A
- * single image has an empty list. */
+ * single image has an empty list. If PULLING fails on a nearly full disk, it is repeated once, after history
+ * has made way. */
 #pragma once
 
 #include "fleetd/agent/containers/commands.h"
@@ -37,6 +38,12 @@ const char *image_pull_digest(const struct image_pull *pull);
 /* The image that a pull has found under this local name, if its top layer is still there; otherwise NULL.
  * That spares a start the run of Podman. Borrowed. */
 const struct image *image_seen(struct agent *agent, const struct podman_options *options, const char *local);
+
+/* For sweep.h. A pull that waits for space is not busy. It goes on at a call of image_pulls_resume(), once
+ * all keepers of history have had their time. */
+bool image_pulls_are_busy(const struct agent *agent);
+void image_pulls_note_disk(struct agent *agent); /* 'disk' of struct agent_podman is new. */
+void image_pulls_resume(struct agent *agent);
 
 /* NULL: all images. */
 void image_forget_seen(struct agent *agent, const char *id);

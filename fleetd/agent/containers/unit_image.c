@@ -218,12 +218,14 @@ static void note_exposed_ports(struct preparation *p, const struct image *image)
 enum prepare_result container_get_image(struct preparation *p, struct container_state *state)
 {
     const Fleet__ShareUnit *share = p->assignment;
+    const struct strlist old = {.items = share->old_images, .count = share->n_old_images};
     _cleanup_(strlist_done) struct strlist uncovered = {0};
     enum prepare_result result;
 
     for (size_t i = 0; i < share->n_kept_images; i++)
         if (quadlet_digest_is_valid(share->kept_images[i]))
-            container_use(p, KEPT_DIGEST, share->kept_images[i]);
+            container_use(p, strlist_has(&old, share->kept_images[i]) ? OLD_DIGEST : KEPT_DIGEST,
+                          share->kept_images[i]);
     free(TAKE_PTR(state->image_name));
     result = get_by_kind(p, state);
     if (result != PREPARE_DONE || state->image.id[0] == '\0')

@@ -165,7 +165,7 @@ static void add_left_out(const struct file_use *use, void *data)
     struct left_out *left_out = data;
     json_t *json;
 
-    if (!use->needed || ++left_out->count > LEFT_OUT_MAX)
+    if (use->rank != RANK_NEEDED || ++left_out->count > LEFT_OUT_MAX)
         return;
     json = json_pack("{s:s%}", "sha256", use->id.name, (size_t)FILE_HASH_SIZE - 1);
     http_json_set_text(json, "unit", use->unit);

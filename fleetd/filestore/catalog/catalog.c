@@ -30,6 +30,7 @@ void catalog_reset(struct catalog *catalog)
         free(catalog->hosts[i].name);
         free(catalog->hosts[i].address);
     }
+    free(catalog->drop_cause);
     HASH_FREE_ALL(catalog->budgets, free);
     *catalog = (struct catalog){0};
 }
@@ -54,6 +55,7 @@ void catalog_remove_host(struct catalog *catalog, uint64_t server_id, uint64_t n
         file->holders &= ~host_bit(place);
         file->fetchers &= ~host_bit(place);
         file->failed &= ~host_bit(place);
+        file->crowded &= ~host_bit(place);
     }
     if (catalog->hosts[place].file_count > 0)
         catalog->awaited_until_ms = now_ms + CATALOG_AWAIT_MS;
@@ -81,8 +83,10 @@ bool catalog_add_host(struct catalog *catalog, const struct catalog_view *view, 
         catalog_decide(catalog, view, 0);
     for (unsigned i = is_server(view, server_id) ? 0 : KEEPER_PLACES; i < CATALOG_HOSTS_MAX; i++)
         if (catalog->hosts[i].server_id == 0) {
-            catalog->hosts[i] = (struct catalog_host){
-                .server_id = server_id, .name = xstrdup(name), .address = xstrdup(address)};
+            catalog->hosts[i] = (struct catalog_host){.server_id = server_id,
+                                                      .name = xstrdup(name),
+                                                      .address = xstrdup(address),
+                                                      .budget = UINT64_MAX};
             catalog->keepers = catalog_roles(catalog, view).keepers;
             return true;
         }
@@ -107,7 +111,7 @@ bool catalog_host_has(struct catalog *catalog, uint64_t server_id, const struct 
 {
     const int place = catalog_host_place(catalog, server_id);
     struct catalog_file *file = catalog_find(catalog, id);
-    const bool is_wanted = file != NULL && (file->kept || file->use != USE_NONE);
+    const bool is_wanted = file != NULL && (file->kept || file->rank != RANK_UNUSED);
 
     if (place < 0 ||
         (!is_keeper(catalog, place) && !is_wanted && !note_unwanted(&catalog->hosts[place], now_ms)))
@@ -166,6 +170,17 @@ void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const stru
     catalog->changed = true;
 }
 
+/* The next regular step follows it, so a report causes no work. */
+void catalog_host_measured(struct catalog *catalog, uint64_t server_id, uint64_t budget, bool has_claim)
+{
+    const int place = catalog_host_place(catalog, server_id);
+
+    if (place < 0)
+        return;
+    catalog->hosts[place].budget = budget;
+    catalog->hosts[place].has_claim = has_claim;
+}
+
 /* ---- questions ---- */
 
 bool catalog_host_must_relist(const struct catalog *catalog, uint64_t server_id, uint64_t now_ms)
@@ -191,7 +206,7 @@ bool catalog_find_missing(const struct catalog *catalog, const struct catalog_vi
                           struct name_set *ret)
 {
     for (const struct catalog_file *file = catalog->files; file != NULL; file = file->hh.next)
-        if (file->use == USE_NEEDED && (file->holders & catalog->keepers) == 0) {
+        if (file->rank == RANK_NEEDED && (file->holders & catalog->keepers) == 0) {
             _cleanup_(freep) char *hash = xstrndup(file->id.name, FILE_HASH_SIZE - 1);
 
             name_set_add(ret, hash);

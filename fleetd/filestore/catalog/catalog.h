@@ -56,6 +56,9 @@ void catalog_host_listed(struct catalog *catalog, uint64_t server_id); /* It has
 void catalog_host_lost(struct catalog *catalog, uint64_t server_id, const struct file_id *id);
 void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const struct file_id *id,
                          const char *reason, uint64_t now_ms);
+/* History yields if the host's copies together would take more than 'budget' bytes. 'has_claim': a needed
+ * write waits for space there. Only the word of voters and standbys counts. */
+void catalog_host_measured(struct catalog *catalog, uint64_t server_id, uint64_t budget, bool has_claim);
 
 /* ---- questions ---- */
 
@@ -114,6 +117,6 @@ bool catalog_step(struct catalog *catalog, const struct catalog_view *view,
 /* Only a review removes files. Between its two calls lies a Raft barrier, behind all earlier proposals. So
  * this host still leads, and its registry shows the outcome of every command from before the review. */
 void catalog_review_begin(struct catalog *catalog, uint64_t now_ms);
-/* Returns how many files of old revisions it has dropped. */
+/* Returns how many files of old revisions it has dropped. reach.h tells users of them. */
 size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
                           const struct catalog_orders *orders);

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "fleetd/filestore/catalog/reach.h"
 #include "raftstore/registry/files.h"
 
 struct admission {
@@ -73,6 +74,7 @@ static int check_rollback(struct admission *a, const Fleet__RolloutChange *chang
 {
     const struct registry_unit *unit = registry_unit(a->view->registry, change->unit);
     const struct registry_revision *to;
+    _cleanup_(freep) char *reach = NULL, *missing = NULL;
     int r;
 
     if (unit == NULL || change->step != FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
@@ -80,11 +82,30 @@ static int check_rollback(struct admission *a, const Fleet__RolloutChange *chang
     to = registry_rollback_target(unit, change->back_to);
     if (to == NULL)
         return 0; /* The registry refuses the command. */
-    r = check_files(a, registry_manifest_of(to->content),
-                    "is no longer in the file store, which drops the files of old revisions when it reaches "
-                    "file_store_size, and is not in backups: apply that revision's directory again",
-                    err);
+    reach = catalog_describe_reach(a->catalog, a->view->registry, unit);
+    missing = xasprintf("is no longer in the file store, which drops old revisions on a low disk or at "
+                        "file_store_size, and is not in backups: apply that revision's directory again; %s",
+                        reach);
+    r = check_files(a, registry_manifest_of(to->content), missing, err);
     return r < 0 ? err_prefix(err, r, "revision %u of %s", to->number, unit->name) : 0;
+}
+
+static int check_rollbacks(struct admission *a, const Fleet__Command *command, struct err *err)
+{
+    int r = 0;
+
+    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS)
+        for (size_t i = 0; i < command->change_rollouts->n_changes && r >= 0; i++)
+            r = check_rollback(a, command->change_rollouts->changes[i], err);
+    return r;
+}
+
+int catalog_check_dry_run(const struct catalog *catalog, const struct catalog_view *view,
+                          const Fleet__Command *command, struct err *err)
+{
+    _cleanup_(admission_done) struct admission a = {.catalog = catalog, .view = view};
+
+    return check_rollbacks(&a, command, err);
 }
 
 int catalog_admit_command(struct catalog *catalog, const struct catalog_view *view,
@@ -96,9 +117,7 @@ int catalog_admit_command(struct catalog *catalog, const struct catalog_view *vi
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
         for (size_t i = 0; i < command->change_units->n_changes && r >= 0; i++)
             r = check_unit(&a, command->change_units->changes[i], err);
-    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS)
-        for (size_t i = 0; i < command->change_rollouts->n_changes && r >= 0; i++)
-            r = check_rollback(&a, command->change_rollouts->changes[i], err);
+    r = r ?: check_rollbacks(&a, command, err);
     for (size_t i = 0; i < a.count && r >= 0; i++)
         catalog_pin(catalog, &a.ids[i]);
     return r;

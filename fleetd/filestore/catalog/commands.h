@@ -9,3 +9,7 @@
  * or the voters have not reported yet; -ESTALE: the store does not have it. */
 int catalog_admit_command(struct catalog *catalog, const struct catalog_view *view,
                           const Fleet__Command *command, struct err *err);
+
+/* The same without a pin, and only for a rollback: the client of any other dry run uploads no files. */
+int catalog_check_dry_run(const struct catalog *catalog, const struct catalog_view *view,
+                          const Fleet__Command *command, struct err *err);

@@ -2,6 +2,7 @@
 /* Decides which hosts fetch and remove files, and which servers must stay meanwhile. */
 #include <config.h>
 
+#include "base/alloc.h"
 #include "fleetd/filestore/catalog/state.h"
 
 #define SCAN_MS   30000u /* The registry's units are walked this often at most, unless a decision needs it. */
@@ -20,7 +21,7 @@ static enum urgency urgency_of(const struct catalog_file *file, uint64_t now_ms)
 {
     if (now_ms < file->held_until_ms)
         return URGENCY_UPLOAD;
-    return file->use == USE_OLD ? URGENCY_OLD : URGENCY_NEEDED;
+    return file_is_old(file) ? URGENCY_OLD : URGENCY_NEEDED;
 }
 
 static bool is_busy(const struct catalog_host *host, enum urgency urgency)
@@ -57,7 +58,7 @@ static void order_fetches(struct catalog *catalog, const struct catalog_roles *r
                           uint64_t now_ms, const struct catalog_orders *orders)
 {
     for (struct catalog_file *file = catalog->files; file != NULL; file = file->hh.next) {
-        uint64_t lacking = roles->listed & ~file->holders & ~file->fetchers;
+        uint64_t lacking = roles->listed & ~file->holders & ~file->fetchers & ~file->crowded;
 
         if (!file->kept || file->holders == 0 || urgency_of(file, now_ms) != urgency)
             continue;
@@ -78,11 +79,13 @@ static void order_fetches(struct catalog *catalog, const struct catalog_roles *r
 static uint64_t surplus_of(const struct catalog_file *file, const struct catalog_roles *roles,
                            uint64_t now_ms)
 {
+    if (!file->kept && (file_is_old(file) || now_ms - file->wanted_ms >= CATALOG_UNUSED_MS))
+        return file->holders;
     if (!file->kept)
-        return file->use == USE_OLD || now_ms - file->wanted_ms >= CATALOG_UNUSED_MS ? file->holders : 0;
+        return file->holders & roles->claiming;
     /* The host of an upload, or a former voter, stays a source as long as a host may be reading from it. */
     if (is_majority(file->holders & roles->voters, roles->voter_count) && file->fetchers == 0)
-        return file->holders & ~roles->keepers;
+        return file->holders & (~roles->keepers | file->crowded);
     return 0;
 }
 
@@ -116,6 +119,17 @@ void catalog_review_begin(struct catalog *catalog, uint64_t now_ms)
             catalog->reviewed_hosts |= host_bit(i);
 }
 
+static void note_drop(struct catalog *catalog, struct catalog_file *file, const struct catalog_roles *roles)
+{
+    const uint64_t voters = file->crowded & roles->voters;
+
+    file->is_drop_untold = true;
+    if (catalog->drop_cause == NULL)
+        catalog->drop_cause = voters != 0 ? xasprintf("make space on the disk of %s",
+                                                      catalog->hosts[__builtin_ctzll(voters)].name)
+                                          : xstrdup("stay within file_store_size");
+}
+
 size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
                           const struct catalog_orders *orders)
 {
@@ -130,7 +144,10 @@ size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *vi
         /* A host that has connected after the barrier began may come from a newer leader. */
         uint64_t surplus = surplus_of(file, &roles, view->now_ms) & catalog->reviewed_hosts;
 
-        dropped += surplus != 0 && !file->kept && file->use == USE_OLD;
+        if (surplus != 0 && !file->kept && file_is_old(file)) {
+            note_drop(catalog, file, &roles);
+            dropped++;
+        }
         for (; surplus != 0; surplus &= surplus - 1) {
             const unsigned place = (unsigned)__builtin_ctzll(surplus);
 
@@ -142,6 +159,12 @@ size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *vi
 }
 
 /* ---- changes of the voters ---- */
+
+/* An old file is kept only at the step after its first report. The way back must outlast that moment. */
+static bool may_be_kept(const struct catalog_file *file)
+{
+    return file->kept || file->rank == RANK_WAY_BACK || (file_is_old(file) && file->holders == 0);
+}
 
 bool catalog_needs_server(struct catalog *catalog, const struct catalog_view *view, uint64_t server_id)
 {
@@ -159,7 +182,7 @@ bool catalog_needs_server(struct catalog *catalog, const struct catalog_view *vi
         const bool may_have = listed ? (file->holders & self) != 0
                                      : file->holders != 0 || view->now_ms < catalog->awaited_until_ms;
 
-        if (may_have && (file->kept || (file->use == USE_OLD && file->holders == 0)) &&
+        if (may_have && may_be_kept(file) &&
             !is_majority(file->holders & roles.voters & ~self, roles.voter_count))
             return true;
     }
@@ -177,7 +200,7 @@ bool catalog_is_catching_up(struct catalog *catalog, const struct catalog_view *
     awaits_reports = view->now_ms < catalog->awaited_until_ms && !catalog_is_informed(catalog, view);
     for (const struct catalog_file *file = catalog->files; file != NULL; file = file->hh.next)
         if (file->kept && view->now_ms >= file->held_until_ms && (file->holders != 0 || awaits_reports) &&
-            ((file->holders | file->failed) & self) == 0)
+            ((file->holders | file->failed | file->crowded) & self) == 0)
             return true;
     return false;
 }

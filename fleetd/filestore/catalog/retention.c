@@ -9,6 +9,10 @@
 #include "fleetd/filestore/catalog/state.h"
 #include "fleetd/filestore/catalog/uses.h"
 
+/* A machine that runs a new file also has it among the files of its units, and perhaps in Podman's storage.
+ */
+#define NEW_FILE_COPIES 2u
+
 struct total {
     uint64_t bytes;
     size_t count;
@@ -25,8 +29,8 @@ static void on_use(const struct file_use *use, void *data)
     struct catalog *catalog = data;
     struct catalog_file *file = catalog_get(catalog, &use->id, catalog->scanned_ms);
 
-    if (file->use != USE_NEEDED)
-        file->use = use->needed ? USE_NEEDED : USE_OLD;
+    if (use->rank > file->rank)
+        file->rank = use->rank;
     if (use->wall_ms > file->used_wall_ms)
         file->used_wall_ms = use->wall_ms;
 }
@@ -43,7 +47,7 @@ static void scan(struct catalog *catalog, const struct catalog_view *view, uint6
     catalog->scanned_version = version;
     catalog->scanned_ms = view->now_ms;
     for (struct catalog_file *file = catalog->files; file != NULL; file = file->hh.next) {
-        file->use = USE_NONE;
+        file->rank = RANK_UNUSED;
         file->used_wall_ms = 0;
     }
     file_uses_visit(view->registry, on_use, catalog);
@@ -52,31 +56,59 @@ static void scan(struct catalog *catalog, const struct catalog_view *view, uint6
 /* Such a file is kept whatever the limit is. */
 static bool is_protected(const struct catalog_file *file, uint64_t now_ms)
 {
-    return file->use == USE_NEEDED || file->pinned_until != 0 || now_ms < file->held_until_ms;
+    return file->rank == RANK_NEEDED || file->pinned_until != 0 || now_ms < file->held_until_ms;
 }
 
-static int compare_newest_first(const void *left, const void *right)
+static int compare_dearest_first(const void *left, const void *right)
 {
     const struct catalog_file *a = *(struct catalog_file *const *)left;
     const struct catalog_file *b = *(struct catalog_file *const *)right;
 
+    if (a->rank != b->rank)
+        return a->rank > b->rank ? -1 : 1;
     if (a->used_wall_ms != b->used_wall_ms)
         return a->used_wall_ms > b->used_wall_ms ? -1 : 1;
     return strcmp(a->id.name, b->id.name);
 }
 
-/* Keeps the newest of these files, as far as they fit beside 'total'. */
-static void keep_old(struct catalog *catalog, struct catalog_file **old, size_t count, struct total total)
+/* Those of 'hosts' on which the store must not grow to this size for the sake of history. */
+static uint64_t find_crowded(const struct catalog *catalog, uint64_t hosts, uint64_t bytes)
 {
+    uint64_t crowded = 0;
+
+    for (; hosts != 0; hosts &= hosts - 1) {
+        const unsigned place = (unsigned)__builtin_ctzll(hosts);
+
+        if (bytes > catalog->hosts[place].budget)
+            crowded |= host_bit(place);
+    }
+    return crowded;
+}
+
+static bool is_within_limit(const struct catalog *catalog, struct total total)
+{
+    return total.bytes <= catalog->limit && total.count <= CATALOG_FILES_MAX;
+}
+
+/* Keeps the dearest of these files, as far as they fit beside 'total'. The disks must also have space for
+ * 'coming_bytes' outside of the store. A rollback needs its files on the voters, so any of them decides for
+ * the cluster, and a standby only for itself. */
+static void keep_old(struct catalog *catalog, const struct catalog_view *view, struct catalog_file **old,
+                     size_t count, struct total total, uint64_t coming_bytes)
+{
+    const struct catalog_roles roles = catalog_roles(catalog, view);
     struct total all = total;
 
     for (size_t i = 0; i < count; i++)
         total_add(&all, old[i]->id.size);
-    if (count > 0 && (all.bytes > catalog->limit || all.count > CATALOG_FILES_MAX))
-        qsort((void *)old, count, sizeof(struct catalog_file *), compare_newest_first);
+    if (count > 0 && (!is_within_limit(catalog, all) ||
+                      find_crowded(catalog, roles.keepers, all.bytes + coming_bytes) != 0))
+        qsort((void *)old, count, sizeof(struct catalog_file *), compare_dearest_first);
     for (size_t i = 0; i < count; i++) {
         total_add(&total, old[i]->id.size);
-        old[i]->kept = total.bytes <= catalog->limit && total.count <= CATALOG_FILES_MAX;
+        if (rank_yields_to_disk(old[i]->rank))
+            old[i]->crowded = find_crowded(catalog, roles.keepers, total.bytes + coming_bytes);
+        old[i]->kept = is_within_limit(catalog, total) && (old[i]->crowded & roles.voters) == 0;
     }
 }
 
@@ -85,22 +117,26 @@ void catalog_decide(struct catalog *catalog, const struct catalog_view *view, ui
     struct catalog_file **old, *file, *next;
     struct total total = {0};
     size_t old_count = 0;
+    uint64_t new_bytes = 0;
 
     catalog->limit = registry_setting_number(view->registry, SETTING_FILE_STORE_SIZE);
     scan(catalog, view, age_ms);
     old = (struct catalog_file **)xcalloc(HASH_COUNT(catalog->files), sizeof(struct catalog_file *));
     HASH_ITER (hh, catalog->files, file, next) {
         file->kept = is_protected(file, view->now_ms);
-        if (file->kept || file->use != USE_NONE)
+        file->crowded = 0;
+        if (file->kept && file->rank == RANK_UNUSED)
+            new_bytes += file->id.size;
+        if (file->kept || file->rank != RANK_UNUSED)
             file->wanted_ms = view->now_ms;
         if (file->kept)
             total_add(&total, file->id.size);
-        else if (file->use == USE_OLD && file->holders != 0)
+        else if (file_is_old(file) && file->holders != 0)
             old[old_count++] = file;
-        else if (file->use == USE_NONE && (file->holders | file->fetchers) == 0)
+        else if (file->rank == RANK_UNUSED && (file->holders | file->fetchers) == 0)
             catalog_forget(catalog, file);
     }
-    keep_old(catalog, old, old_count, total);
+    keep_old(catalog, view, old, old_count, total, NEW_FILE_COPIES * new_bytes);
     free((void *)old);
 }
 

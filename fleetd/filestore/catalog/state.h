@@ -5,11 +5,10 @@
 
 #include "base/budget.h"
 #include "fleetd/filestore/catalog/catalog.h"
+#include "raftstore/registry/revision_ranks.h"
 
 /* A set of hosts is a uint64_t, in which bit N stands for catalog.hosts[N]. */
 _Static_assert(CATALOG_HOSTS_MAX <= 64, "a set of hosts is one word");
-
-enum catalog_use { USE_NONE, USE_OLD, USE_NEEDED }; /* See struct file_use. */
 
 struct catalog_file {
     struct file_id id;
@@ -19,12 +18,14 @@ struct catalog_file {
     unsigned failures;
     char *error; /* The latest failure, or NULL. */
 
-    enum catalog_use use; /* At the last scan of the registry. */
+    enum revision_rank rank; /* At the last scan of the registry. */
     uint64_t used_wall_ms;
     uint64_t held_until_ms; /* The end of its reservation. */
     uint64_t pinned_until;  /* The number of the review that ends its pin; 0: it has none. */
     uint64_t wanted_ms;     /* When it was first seen, or last known to be in use. */
-    bool kept;              /* It belongs on all voters and standbys. */
+    bool kept;              /* It belongs on all voters and standbys, except for the following ones. */
+    uint64_t crowded;       /* These hosts have no space for it. If a voter is among them, it is not kept. */
+    bool is_drop_untold;    /* reach.h */
     UT_hash_handle hh;
 };
 
@@ -37,6 +38,8 @@ struct catalog_host {
     uint64_t fetching_bytes;
     size_t unwanted_count; /* Its reports of files that were neither reserved nor in use. */
     uint64_t relist_ms;    /* When it is to report the files again that were ignored; 0: none was. */
+    uint64_t budget;       /* This and the next one: as in catalog_host_measured(). */
+    bool has_claim;
 };
 
 /* What a host without a part in consensus may cause. It outlasts the host's connections. */
@@ -58,6 +61,8 @@ struct catalog {
     uint64_t scanned_version, scanned_ms;
     uint64_t limit; /* The setting file_store_size at the last decision. */
 
+    char *drop_cause; /* Of the drops that no user was told of; NULL: there is none. */
+
     uint64_t reviews; /* How many have begun. */
     uint64_t review_ms;
     uint64_t reviewed_hosts; /* These were connected when the latest review began, and still are. */
@@ -67,6 +72,7 @@ struct catalog {
 struct catalog_roles {
     uint64_t voters, keepers; /* Keepers are voters and standbys. */
     uint64_t listed;
+    uint64_t claiming;    /* The keepers on whose disks a needed write waits. */
     unsigned voter_count; /* Connected or not. */
 };
 
@@ -83,6 +89,12 @@ static inline unsigned hosts_count(uint64_t hosts)
 static inline bool is_majority(uint64_t hosts, unsigned voter_count)
 {
     return hosts_count(hosts) > voter_count / 2;
+}
+
+/* Only revisions that are not needed have it. */
+static inline bool file_is_old(const struct catalog_file *file)
+{
+    return file->rank == RANK_HISTORY || file->rank == RANK_WAY_BACK;
 }
 
 #define CATALOG_AWAIT_MS 30000u
@@ -103,5 +115,6 @@ void catalog_forget_full_budgets(struct catalog *catalog, uint64_t now_ms);
 
 /* ---- retention.c ---- */
 
-/* Sets 'kept' of all files. Scans the registry first if it has changed, and the last scan is 'age_ms' old. */
+/* Sets 'kept' and 'crowded' of all files. Scans the registry first if it has changed, and the last scan is
+ * 'age_ms' old. */
 void catalog_decide(struct catalog *catalog, const struct catalog_view *view, uint64_t age_ms);

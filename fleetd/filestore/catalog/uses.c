@@ -11,13 +11,13 @@
 struct used_manifest {
     const struct manifest *manifest;
     const char *unit;
-    bool needed;
+    enum revision_rank rank;
     uint64_t wall_ms;
     UT_hash_handle hh;
 };
 
 static void note(struct used_manifest **all, const struct registry_unit *unit,
-                 const struct registry_content *content, bool needed, uint64_t wall_ms)
+                 const struct registry_content *content, enum revision_rank rank, uint64_t wall_ms)
 {
     const struct manifest *manifest = content != NULL ? registry_manifest_of(content) : NULL;
     struct used_manifest *used;
@@ -30,29 +30,24 @@ static void note(struct used_manifest **all, const struct registry_unit *unit,
         used->manifest = manifest;
         HASH_ADD_PTR(*all, manifest, used);
     }
-    if (used->unit == NULL || (needed && !used->needed))
+    if (rank > used->rank) {
         used->unit = unit->name;
-    used->needed = used->needed || needed;
+        used->rank = rank;
+    }
     if (wall_ms > used->wall_ms)
         used->wall_ms = wall_ms;
 }
 
 static void note_unit(struct used_manifest **all, const struct registry_unit *unit)
 {
-    const struct registry_revision *newest = registry_newest_revision(unit);
-    const struct registry_revision *healthy = registry_last_healthy(unit);
-    const struct registry_revision *before =
-        registry_rollout(unit) != NULL ? registry_revision_before(unit) : NULL;
-
-    note(all, unit, unit->content, true, 0);
+    note(all, unit, unit->content, RANK_NEEDED, 0);
     for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
          copy = registry_next_copy(copy))
-        note(all, unit, copy->content, true, 0);
+        note(all, unit, copy->content, RANK_NEEDED, 0);
     for (size_t i = 0; i < unit->revision_count; i++) {
         const struct registry_revision *revision = &unit->revisions[i];
 
-        note(all, unit, revision->content, revision == newest || revision == healthy || revision == before,
-             revision->wall_ms);
+        note(all, unit, revision->content, revision_rank(unit, revision), revision->wall_ms);
     }
 }
 
@@ -65,7 +60,7 @@ void file_uses_visit(const struct registry *registry, void (*visit)(const struct
     REGISTRY_FOREACH (unit, registry, INDEX_WITH_FILES, "")
         note_unit(&all, unit);
     for (const struct used_manifest *used = all; used != NULL; used = used->hh.next) {
-        struct file_use use = {.unit = used->unit, .needed = used->needed, .wall_ms = used->wall_ms};
+        struct file_use use = {.unit = used->unit, .rank = used->rank, .wall_ms = used->wall_ms};
 
         for (size_t i = 0; i < used->manifest->count; i++) {
             const struct manifest_entry *entry = &used->manifest->entries[i];

@@ -3,15 +3,13 @@
 #pragma once
 
 #include "fleetd/filestore/catalog/file_id.h"
-#include "raftstore/registry/registry.h"
+#include "raftstore/registry/revision_ranks.h"
 
 struct file_use {
     struct file_id id;
     const char *unit, *path; /* One of the units with this file, and its path there. */
-    /* A current revision, a copy, or the revision to which a failed rollout returns has the file. Otherwise
-     * only old revisions do. */
-    bool needed;
-    uint64_t wall_ms; /* When the newest revision with this list of files was stored. */
+    enum revision_rank rank; /* The highest one of its revisions. The file of a copy is needed. */
+    uint64_t wall_ms;        /* When the newest revision with this list of files was stored. */
 };
 
 /* Calls 'visit' for each large file of each manifest, so a file may come several times. Walks all units. */

@@ -48,7 +48,8 @@ static struct move_progress progress_of(const json_t *json)
                                   count_of(json, "generation"),
                                   count_of(json, "condition"),
                                   count_of(json, "digest"),
-                                  count_of(json, "damaged")};
+                                  count_of(json, "damaged"),
+                                  count_of(json, "lacksSpace")};
 }
 
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)

@@ -12,6 +12,7 @@
 #define SEARCH_MS        5000u  /* Between two searches for a machine, and two checks of the fit. */
 #define DOUBT_MS         60000u /* A machine may be silent or full for this long, as during a reboot. */
 #define REFUSAL_MS       (60 * 60000u) /* A machine that could not run the units is avoided for this long. */
+#define FULL_REFUSAL_MS  (10 * 60000u) /* The same for one that had no space. */
 #define PREPARE_RETRY_MS 60000u
 #define ZONE_KEY         "zone"
 
@@ -67,11 +68,23 @@ static bool was_refused(const struct scheduler *scheduler, const char *unit, con
     return name_map_get(&scheduler->mirrors->refusals, key) != NULL;
 }
 
-void mirror_avoid_machine(struct scheduler *scheduler, const char *unit, const char *machine_id)
+static void avoid_for(struct scheduler *scheduler, const char *unit, const char *machine_id, uint64_t ms)
 {
     _cleanup_(freep) char *key = copy_key(unit, machine_id);
 
-    *NAME_MAP_ENSURE(&scheduler->mirrors->refusals, key, uint64_t) = scheduler->now_ms + REFUSAL_MS;
+    *NAME_MAP_ENSURE(&scheduler->mirrors->refusals, key, uint64_t) = scheduler->now_ms + ms;
+}
+
+void mirror_avoid_machine(struct scheduler *scheduler, const char *unit, const char *machine_id)
+{
+    avoid_for(scheduler, unit, machine_id, REFUSAL_MS);
+}
+
+static bool has_low_disk(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && (host->health.disk_low || host->health.full_disk[0] != '\0');
 }
 
 static int try_machine(const struct scheduler *scheduler, const struct move_group *group,
@@ -86,8 +99,9 @@ static int try_machine(const struct scheduler *scheduler, const struct move_grou
     return registry_check_target(scheduler->registry, group, machine_id, why);
 }
 
-/* NULL: no machine but 'except' can take the mirror. One that could not run the units comes last. The data of
- * a trusted machine goes to another trusted one, whatever zone the others claim. */
+/* NULL: no machine but 'except' can take the mirror. One that could not run the units comes last, and one
+ * with a low disk late. The data of a trusted machine goes to another trusted one, whatever zone the others
+ * claim. */
 static const char *choose(const struct scheduler *scheduler, const char *unit, const char *except,
                           struct err *err)
 {
@@ -115,6 +129,7 @@ static const char *choose(const struct scheduler *scheduler, const char *unit, c
                 : 1;
     for (size_t i = 0; i < count; i++) {
         const uint64_t cost = cost_of(registry, machines[i], zone_of(home), &counts) |
+                              (uint64_t)has_low_disk(scheduler, machines[i]->id) << 50 |
                               (uint64_t)(registry_trusts_machine(registry, home->id) &&
                                          !registry_trusts_machine(registry, machines[i]->id))
                                   << 52 |
@@ -277,28 +292,68 @@ static void check_fit(struct scheduler *scheduler, const struct registry_move *m
                       scheduler_hostname(scheduler, mirror->to));
 }
 
+enum grievance {
+    GRIEVANCE_SILENT,
+    GRIEVANCE_CANNOT_RUN,
+    GRIEVANCE_MISFIT,
+    GRIEVANCE_FULL,
+    GRIEVANCE_AVOIDED
+};
+
+static enum grievance grievance_of(const struct mirror_run *run)
+{
+    if (run->mirror_session == 0)
+        return GRIEVANCE_SILENT;
+    if (run->lack.text[0] != '\0' || run->unprepared.text[0] != '\0')
+        return GRIEVANCE_CANNOT_RUN;
+    if (run->misfit.text[0] != '\0')
+        return GRIEVANCE_MISFIT;
+    return run->copy.lacks_space ? GRIEVANCE_FULL : GRIEVANCE_AVOIDED;
+}
+
+/* Whether the other machine is likely to do better. */
+static bool is_remedy(const struct scheduler *scheduler, enum grievance grievance, const char *unit,
+                      const char *machine_id)
+{
+    const bool is_refused = was_refused(scheduler, unit, machine_id);
+
+    switch (grievance) {
+    case GRIEVANCE_SILENT:
+    case GRIEVANCE_MISFIT: break;
+    case GRIEVANCE_CANNOT_RUN: return !is_refused;
+    case GRIEVANCE_FULL: return !is_refused && !has_low_disk(scheduler, machine_id);
+    case GRIEVANCE_AVOIDED: return !is_refused && registry_trusts_machine(scheduler->registry, machine_id);
+    }
+    return true;
+}
+
+/* The caller owns the text. */
+static char *describe_grievance(const struct mirror_run *run, enum grievance grievance, const char *hostname)
+{
+    if (grievance == GRIEVANCE_SILENT)
+        return xasprintf("%s does not respond", hostname);
+    if (grievance == GRIEVANCE_FULL)
+        return xasprintf("%s has no space for its copy", hostname);
+    return xstrdup(mirror_unfitness(run) ?: "its earlier mirror could not run it");
+}
+
 static void replace(struct scheduler *scheduler, const struct registry_move *mirror, struct mirror_run *run,
                     struct effects *out)
 {
     const char *unit = mirror_owner(scheduler->registry, mirror)->name,
                *machine_id = choose(scheduler, unit, mirror->to, &(struct err){0});
-    _cleanup_(freep) char *silence =
-        xasprintf("%s does not respond", scheduler_hostname(scheduler, mirror->to));
-    const bool cannot_run =
-        run->mirror_session != 0 && (run->lack.text[0] != '\0' || run->unprepared.text[0] != '\0');
-    const bool is_only_avoided = run->mirror_session != 0 && mirror_unfitness(run) == NULL;
+    const enum grievance grievance = grievance_of(run);
+    _cleanup_(freep) char *reason =
+        describe_grievance(run, grievance, scheduler_hostname(scheduler, mirror->to));
 
     run->search_ms = scheduler->now_ms + SEARCH_MS;
-    if (machine_id == NULL || ((cannot_run || is_only_avoided) && was_refused(scheduler, unit, machine_id)) ||
-        (is_only_avoided && !registry_trusts_machine(scheduler->registry, machine_id)) ||
-        !mirror_propose_machine(scheduler, unit, machine_id,
-                                run->mirror_session != 0
-                                    ? mirror_unfitness(run) ?: "its earlier mirror could not run it"
-                                    : silence,
-                                out))
+    if (machine_id == NULL || !is_remedy(scheduler, grievance, unit, machine_id) ||
+        !mirror_propose_machine(scheduler, unit, machine_id, reason, out))
         return;
-    if (cannot_run)
+    if (grievance == GRIEVANCE_CANNOT_RUN)
         mirror_avoid_machine(scheduler, unit, mirror->to);
+    if (grievance == GRIEVANCE_FULL)
+        avoid_for(scheduler, unit, mirror->to, FULL_REFUSAL_MS);
 }
 
 /* After a move to the mirror, the old home removes its volumes, which a preparation would create. */
@@ -331,7 +386,8 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
             check_fit(scheduler, mirror, run);
     }
     if (reboots || run->condition != DATA_SOUND ||
-        (run->mirror_session != 0 && mirror_unfitness(run) == NULL && !is_avoided)) {
+        (run->mirror_session != 0 && mirror_unfitness(run) == NULL && !is_avoided &&
+         !run->copy.lacks_space)) {
         run->doubted_ms = 0;
         return;
     }

@@ -13,7 +13,7 @@ bool mirror_propose_machine(struct scheduler *scheduler, const char *unit, const
 void mirror_review_wishes(struct scheduler *scheduler, struct effects *out);
 
 /* Lets the mirror's machine prepare the units, and finds out whether they fit there. Replaces the machine if
- * they do not, or if it stays silent. The mirror must have an owner. */
+ * they do not, or if it stays silent or without space. The mirror must have an owner. */
 void mirror_review_machine(struct scheduler *scheduler, const struct registry_move *mirror,
                            struct mirror_run *run, struct effects *out);
 bool mirror_is_prepared(const struct scheduler *scheduler, const struct mirror_run *run);

@@ -225,6 +225,7 @@ static void look(struct attempt_step s, struct mirror_run *run)
             .empty = result->empty,
             .generation = result->generation,
             .is_damaged = result->damaged != 0,
+            .lacks_space = result->lacks_space != 0,
         };
         end_job(run);
     } else if (s.attempt->failed_ms != 0) {

@@ -17,6 +17,7 @@ struct mirror_copy {
     uint64_t empty;      /* Its directories without an entry, by move_task_directory_bit(). */
     uint64_t generation; /* MoveTask.generation */
     bool is_damaged;     /* It was changed on that machine, and so has no moment. */
+    bool lacks_space;    /* The machine has had no space for the next copy. */
 };
 
 enum mirror_job { MIRROR_IDLE, MIRROR_LOOK, MIRROR_CHECK, MIRROR_EXAMINE, MIRROR_ROUND };

@@ -14,6 +14,7 @@
 struct move_progress {
     uint64_t pass, done_bytes, total_bytes;
     uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty, generation, condition, digest, damaged;
+    uint64_t lacks_space;
 };
 
 struct attempt_task {

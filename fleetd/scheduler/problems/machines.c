@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/placement/devices.h"
 #include "fleetd/scheduler/problems/cluster_ports.h"
+#include "fleetd/scheduler/problems/low_disks.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/credentials.h"
@@ -99,23 +100,6 @@ static void find_lost_ip(const struct host *host, struct findings *out)
                       health->present_ip[0] != '\0' ? health->present_ip : "another address"));
 }
 
-static void find_low_disks(const struct registry_machine *machine, const struct host *host,
-                           struct findings *out)
-{
-    const struct host_health *health = &host->health;
-    struct strbuf reason = {0};
-
-    if (health->disk_low)
-        strbuf_addf(&reason, "only %" PRIu64 " MiB are free for its data directory%s",
-                    health->disk_free >> 20,
-                    machine->no_store ? ", so it keeps no copy of the cluster's data" : "");
-    if (health->full_disk[0] != '\0')
-        strbuf_addf(&reason, "%sonly %" PRIu64 " MiB are free for %s", reason.size > 0 ? "; " : "",
-                    health->full_disk_free >> 20, health->full_disk);
-    if (reason.size > 0)
-        findings_add(out, PROBLEM_DISK_LOW, host->id, strbuf_take(&reason));
-}
-
 static void find_in_health(const struct registry_machine *machine, const struct host *host,
                            struct findings *out)
 {
@@ -142,7 +126,7 @@ static void find_in_health(const struct registry_machine *machine, const struct 
             xstrdup(
                 "fleetd has no connection to systemd; units keep running, but cannot be watched or changed"))
             ->grace_ms = SYSTEMD_LOST_MS;
-    find_low_disks(machine, host, out);
+    low_disk_find(machine, health, out);
     if (health->renewal_overdue)
         findings_add(out, PROBLEM_CERTIFICATE_ENDING, host->id,
                      xstrdup("the machine has not renewed its certificate"))

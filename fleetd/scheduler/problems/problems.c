@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fleetd/scheduler/problems/low_disks.h"
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/feature_level.h"
@@ -75,6 +76,7 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
         health.disk_free = message->disk_free;
         copy_error(health.full_disk, sizeof health.full_disk, message->full_disk);
         health.full_disk_free = message->full_disk_free;
+        low_disk_take_uses(scheduler, machine_id, message, &health);
         health.routed_ranges = message->routed_ranges;
         health.reboot_required = message->reboot_required;
         health.private_ports = message->private_ports;
@@ -88,8 +90,7 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
         copy_word(health.lost_ip_key, message->lost_ip_key);
         copy_word(health.present_ip, message->present_ip);
     }
-    if (health.systemd_lost != host->health.systemd_lost || health.disk_low != host->health.disk_low ||
-        !streq(health.full_disk, host->health.full_disk) ||
+    if (health.systemd_lost != host->health.systemd_lost || low_disk_has_changed(&host->health, &health) ||
         health.renewal_overdue != host->health.renewal_overdue ||
         health.open_ports != host->health.open_ports ||
         !streq(health.ports_error, host->health.ports_error) ||

@@ -12,4 +12,5 @@ struct transfer_progress {
     uint64_t pass, done_bytes, total_bytes;
     uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty; /* Of a mirror (protocol/move_task.h). */
     uint64_t generation, is_damaged, condition, digest; /* An older fleetd reads only the fields above. */
+    uint64_t lacks_space;
 };

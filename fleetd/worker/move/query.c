@@ -203,11 +203,12 @@ static json_t *describe(const struct transfer_progress *progress, enum move_task
     if (task == MOVE_TASK_TAKE_OVER || task == MOVE_TASK_DIGEST)
         return json_pack("{s:I}", "digest", (json_int_t)progress->digest);
     if (task == MOVE_TASK_LOOK || task == MOVE_TASK_RECEIVE_ROUND)
-        return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "hasCopy", (json_int_t)progress->has_copy,
-                         "ageMs", (json_int_t)progress->age_ms, "copyWallMs",
+        return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "hasCopy",
+                         (json_int_t)progress->has_copy, "ageMs", (json_int_t)progress->age_ms, "copyWallMs",
                          (json_int_t)progress->copy_wall_ms, "tag", (json_int_t)progress->tag, "empty",
                          (json_int_t)progress->empty, "generation", (json_int_t)progress->generation,
-                         "damaged", (json_int_t)progress->is_damaged);
+                         "damaged", (json_int_t)progress->is_damaged, "lacksSpace",
+                         (json_int_t)progress->lacks_space);
     return json_pack("{s:I, s:I, s:I, s:I}", "pass", (json_int_t)progress->pass, "doneBytes",
                      (json_int_t)progress->done_bytes, "totalBytes", (json_int_t)progress->total_bytes,
                      "pauseMs", (json_int_t)progress->pause_ms);

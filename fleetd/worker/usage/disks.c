@@ -18,9 +18,11 @@
 #include "base/file.h"
 #include "base/name_map.h"
 #include "base/times.h"
+#include "fleetd/agent/containers/graph_root.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
+#include "fleetd/worker/usage/disk_uses.h"
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
 
@@ -28,6 +30,7 @@
 #define SIZES_PAUSE_MS    30000u
 #define COST_FACTOR       20u
 #define SIZES_COST_FACTOR 400u /* A monitor asks for the sizes all day. */
+#define USES_OUTPUT_MAX   (1u << 20)
 #define SIZES_TIMEOUT_MS  1800000u
 #define LOW_BYTES_MAX     (UINT64_C(1) << 30)
 
@@ -40,9 +43,11 @@ struct survey {
     char *data_directory;
     struct strlist names; /* Of data, as in struct state_rules. */
     bool was_low;
+    char *examined; /* A directory on the disk whose uses are wanted. */
 
     struct disk fullest, low;
     struct name_map sizes; /* Of each name, as a uint64_t in bytes. */
+    struct disk_uses uses;
 };
 
 struct series {
@@ -53,24 +58,11 @@ struct disks {
     char *data_directory;
     struct name_map units; /* The sticky units, each with a struct strlist of its data. */
     bool has_new_unit;     /* Since the sizes were measured. */
-    struct series space, sizes;
+    struct series space, sizes, uses;
+    Fleet__DiskUse told[DISK_USES_MAX], *told_list[DISK_USES_MAX];
 };
 
 /* ---- in a thread ---- */
-
-/* Podman's graphroot (containers-storage.conf(5)). To ask Podman would cost a service for each measurement.
- */
-static char *find_graph_root(void)
-{
-    _cleanup_(fclosep) FILE *file =
-        fopen("/etc/containers/storage.conf", "re") ?: fopen("/usr/share/containers/storage.conf", "re");
-    char line[512], path[sizeof line];
-
-    while (file != NULL && fgets(line, sizeof line, file) != NULL)
-        if (sscanf(line, " graphroot = %*1[\"']%511[^\"']", path) == 1 && path[0] == '/')
-            return xstrdup(path);
-    return xstrdup("/var/lib/containers/storage");
-}
 
 static char *path_of(const char *name, const char *graph_root)
 {
@@ -97,7 +89,7 @@ static void keep_fuller(struct disk *kept, const struct disk *disk)
 
 static void measure_space(struct survey *survey)
 {
-    _cleanup_(freep) char *graph_root = find_graph_root();
+    _cleanup_(freep) char *graph_root = podman_graph_root();
     _cleanup_(strlist_done) struct strlist paths = {0}, devices = {0};
 
     strlist_add(&paths, survey->data_directory);
@@ -127,9 +119,10 @@ static void measure_space(struct survey *survey)
 
 /* fleetd cannot enter the directories of other users, so a temporary service runs du. Its exit status does
  * not count: files vanish meanwhile. */
-static void run_du(const struct survey *survey, int input, int output)
+static void run_shell(const struct survey *survey, const char *topic, const char *command, int input,
+                      int output)
 {
-    _cleanup_(freep) char *name = xasprintf("fleetd-sizes-%" PRIu64 ".service", survey->begin_ms);
+    _cleanup_(freep) char *name = xasprintf("fleetd-%s-%" PRIu64 ".service", topic, survey->begin_ms);
     _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
     _cleanup_(strlist_done) struct strlist argv = {0};
     const struct unit_order order = {.units = &name,
@@ -142,7 +135,7 @@ static void run_du(const struct survey *survey, int input, int output)
                                      .cancel_fd = survey->cancel_fd};
 
     strlist_add_split(&argv, "/bin/sh -c", ' ');
-    strlist_add(&argv, "xargs -0 -n1 du -0 -sxD -B1 -- 2>/dev/null; true");
+    strlist_add(&argv, command);
     if (unit_status_connect(false, &bus, NULL) >= 0)
         (void)unit_state_run(bus, order, NULL);
 }
@@ -151,7 +144,7 @@ static void measure_sizes(struct survey *survey)
 {
     _cleanup_(closep) int input = memfd_create("paths", MFD_CLOEXEC);
     _cleanup_(fclosep) FILE *output = fdopen(memfd_create("sizes", MFD_CLOEXEC), "r");
-    _cleanup_(freep) char *graph_root = find_graph_root(), *line = NULL;
+    _cleanup_(freep) char *graph_root = podman_graph_root(), *line = NULL;
     struct name_map names = {0}; /* By path. */
     size_t capacity = 0;
 
@@ -164,7 +157,7 @@ static void measure_sizes(struct survey *survey)
             *NAME_MAP_ENSURE(&names, path, char *) = survey->names.items[i];
     }
     if (lseek(input, 0, SEEK_SET) == 0)
-        run_du(survey, input, fileno(output));
+        run_shell(survey, "sizes", "xargs -0 -n1 du -0 -sxD -B1 -- 2>/dev/null; true", input, fileno(output));
     for (bool goes_on = fseek(output, 0, SEEK_SET) == 0;
          goes_on && getdelim(&line, &capacity, '\0', output) > 0;) {
         char *end;
@@ -177,6 +170,22 @@ static void measure_sizes(struct survey *survey)
     name_map_done(&names, NULL);
 }
 
+static void measure_uses(struct survey *survey)
+{
+    _cleanup_(closep) int input = memfd_create("script", MFD_CLOEXEC),
+                          output = memfd_create("uses", MFD_CLOEXEC);
+    _cleanup_(freep) char *script = disk_uses_script(&survey->uses, survey->examined), *text = NULL;
+    struct statvfs space;
+
+    if (output >= 0 && file_write_all(input, script, strlen(script)) >= 0 && lseek(input, 0, SEEK_SET) == 0)
+        run_shell(survey, "uses", "exec /bin/sh", input, output);
+    if (lseek(output, 0, SEEK_SET) == 0 && file_read_fd(output, USES_OUTPUT_MAX, &text, NULL) >= 0 &&
+        statvfs(survey->examined, &space) == 0)
+        disk_uses_read(&survey->uses, text, (uint64_t)(space.f_blocks - space.f_bfree) * space.f_frsize);
+    else
+        disk_uses_done(&survey->uses);
+}
+
 static void survey_release(struct survey *survey)
 {
     if (survey == NULL || atomic_fetch_sub(&survey->references, 1) > 1)
@@ -184,6 +193,8 @@ static void survey_release(struct survey *survey)
     closep(&survey->cancel_fd);
     free(survey->data_directory);
     strlist_done(&survey->names);
+    free(survey->examined);
+    disk_uses_done(&survey->uses);
     free(survey->fullest.path);
     free(survey->low.path);
     name_map_done(&survey->sizes, NULL);
@@ -212,21 +223,27 @@ static void collect(struct series *series)
     series->latest->cancel_fd = -1;
 }
 
-static void begin(struct disks *disks, struct series *series, void (*measure)(struct survey *))
+static struct survey *survey_new(const struct disks *disks, void (*measure)(struct survey *))
 {
     struct survey *survey = NEW0(struct survey);
-    sigset_t all, before;
-    pthread_t thread;
 
     atomic_init(&survey->references, 2);
     survey->measure = measure;
     survey->cancel_fd = eventfd(0, EFD_CLOEXEC);
     survey->begin_ms = now_ms();
     survey->data_directory = xstrdup(disks->data_directory);
-    survey->was_low = series->latest != NULL && series->latest->low.path != NULL;
+    survey->was_low = disks->space.latest != NULL && disks->space.latest->low.path != NULL;
     NAME_MAP_FOREACH (const struct strlist, names, &disks->units)
         for (size_t i = 0; i < names->count; i++)
             strlist_add(&survey->names, names->items[i]);
+    return survey;
+}
+
+static void begin(struct series *series, struct survey *survey)
+{
+    sigset_t all, before;
+    pthread_t thread;
+
     series->running = survey;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -257,22 +274,73 @@ bool disks_refresh(struct disks *disks, bool with_sizes, uint64_t patience_ms)
     collect(&disks->space);
     collect(&disks->sizes);
     if (is_due(&disks->space, SPACE_PAUSE_MS, COST_FACTOR))
-        begin(disks, &disks->space, measure_space);
+        begin(&disks->space, survey_new(disks, measure_space));
     if (with_sizes && name_map_count(&disks->units) > 0 &&
         (disks->has_new_unit ? is_due(&disks->sizes, SPACE_PAUSE_MS, COST_FACTOR)
                              : is_due(&disks->sizes, SIZES_PAUSE_MS, SIZES_COST_FACTOR))) {
         disks->has_new_unit = false;
-        begin(disks, &disks->sizes, measure_sizes);
+        begin(&disks->sizes, survey_new(disks, measure_sizes));
     }
     return is_recent(&disks->space, patience_ms) || is_recent(&disks->sizes, patience_ms);
 }
 
-const struct disk *disks_low(struct disks *disks)
+static void begin_uses(struct disks *disks, const char *path)
 {
-    static const struct disk none;
+    _cleanup_(freep) char *graph_root = podman_graph_root();
+    struct survey *survey = survey_new(disks, measure_uses);
+
+    survey->examined = xstrdup(path);
+    disk_uses_add_host(&survey->uses, disks->data_directory, graph_root);
+    NAME_MAP_FOREACH (const struct strlist, names, &disks->units) {
+        _cleanup_(strlist_done) struct strlist paths = {0};
+
+        for (size_t i = 0; i < names->count; i++)
+            strlist_take(&paths, path_of(names->items[i], graph_root));
+        disk_uses_add_unit(&survey->uses, name_map_name(names), &paths);
+    }
+    begin(&disks->uses, survey);
+}
+
+/* 'path' is NULL if no disk is low. */
+static void fill_uses(struct disks *disks, const char *path, Fleet__HostHealth *health)
+{
+    struct series *series = &disks->uses;
+
+    collect(series);
+    if (series->latest != NULL && (path == NULL || !streq(series->latest->examined, path)))
+        survey_release(TAKE_PTR(series->latest));
+    if (path == NULL)
+        return;
+    health->disk_uses_pending = series->latest == NULL;
+    health->disk_uses = disks->told_list;
+    if (series->latest != NULL && series->latest->end_ms != 0)
+        health->n_disk_uses = series->latest->uses.count;
+    for (size_t i = 0; i < health->n_disk_uses; i++) {
+        const struct disk_use *use = &series->latest->uses.items[i];
+
+        disks->told_list[i] = &disks->told[i];
+        fleet__disk_use__init(&disks->told[i]);
+        disks->told[i].kind = use->kind;
+        disks->told[i].unit = use->unit;
+        disks->told[i].bytes = use->bytes;
+    }
+    if (is_due(series, SIZES_PAUSE_MS, SIZES_COST_FACTOR))
+        begin_uses(disks, path);
+}
+
+void disks_fill_health(struct disks *disks, Fleet__HostHealth *health)
+{
+    const struct disk *low;
 
     collect(&disks->space);
-    return disks->space.latest != NULL ? &disks->space.latest->low : &none;
+    low = disks->space.latest != NULL ? &disks->space.latest->low : NULL;
+    if (low == NULL || low->path == NULL) {
+        fill_uses(disks, health->disk_low ? disks->data_directory : NULL, health);
+        return;
+    }
+    health->full_disk = low->path;
+    health->full_disk_free = low->free;
+    fill_uses(disks, low->path, health);
 }
 
 static json_t *sizes_json(const struct disks *disks, const struct survey *survey)
@@ -365,6 +433,7 @@ void disks_free(struct disks *disks)
 {
     series_done(&disks->space);
     series_done(&disks->sizes);
+    series_done(&disks->uses);
     name_map_done(&disks->units, names_done);
     free(disks->data_directory);
     free(disks);

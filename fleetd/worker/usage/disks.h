@@ -30,8 +30,9 @@ void disks_want(struct disks *disks, const Fleet__ShareUnit *wanted, size_t want
  * begun less than 'patience_ms' ago. */
 bool disks_refresh(struct disks *disks, bool with_sizes, uint64_t patience_ms);
 
-/* A nearly full disk other than that of the data directory. Borrowed until the next disks_refresh(). */
-const struct disk *disks_low(struct disks *disks);
+/* Adds a nearly full disk other than that of the data directory, and what takes the space. 'disk_low' must be
+ * set. The message borrows from 'disks' until the next call of this header. */
+void disks_fill_health(struct disks *disks, Fleet__HostHealth *health);
 
 /* Adds the fullest disk, and the sizes by unit, to the response to HOST_QUESTION_USAGE. */
 void disks_add_json(const struct disks *disks, json_t *json);

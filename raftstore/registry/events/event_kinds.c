@@ -35,6 +35,7 @@ static const struct {
     [EVENT_FAILED_OVER] = {"unit.failed-over", SEVERITY_WARNING, ORIGIN_LEADER},
     [EVENT_MIRROR_CHANGED] = {"unit.mirrored", SEVERITY_INFO, ORIGIN_LEADER},
     [EVENT_CLEANED] = {"unit.cleaned", SEVERITY_INFO, ORIGIN_USER},
+    [EVENT_FILES_DROPPED] = {"unit.files-dropped", SEVERITY_INFO, ORIGIN_LEADER},
     [EVENT_MOVE_STARTED] = {"move.started", SEVERITY_INFO, ORIGIN_USER},
     [EVENT_MOVE_FAILED] = {"move.failed", SEVERITY_ERROR, ORIGIN_USER},
     [EVENT_MOVE_CANCELLED] = {"move.cancelled", SEVERITY_INFO, ORIGIN_USER},

@@ -30,7 +30,7 @@ def _in_keeper(host: Host, script: str) -> str:
 
 def give_own_disk(host: Host) -> None:
     """The host must be off."""
-    _in_keeper(host, "mke2fs -q -t ext4 -E lazy_journal_init $0.img 4G; mv $0/journal $0.journal; mv $0 $0.old; mkdir $0; "
+    _in_keeper(host, "mke2fs -q -t ext4 -E lazy_journal_init $0.img 6G; mv $0/journal $0.journal; mv $0 $0.old; mkdir $0; "
                      f"{MOUNT}; cp -a $0.old/. $0; rm -r $0.old; sync -f $0")
 
 

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import re
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -313,9 +312,6 @@ class Judge:
 
     def conclude(self) -> None:
         self.rest()
-        for command in set(re.findall(r"fleetctl clean --what=moved [\w@.-]*\w", str(self.site.problems()))):
-            with self.without(*SITES):  # They are checked once, below.
-                self.run(command, may_fail=True)  # It cannot clean a removed machine.
         self.require_serving(3, "the end of all problems")
         if "notes" in self.site.names:
             self.require(3, holds_within(SERVE_S, lambda: self.site.get("notes", "/neighbour")),

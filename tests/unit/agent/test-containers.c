@@ -620,11 +620,36 @@ static void only_what_fleet_has_pulled_is_its_own(void **state)
     assert_true(!strlist_has(&thing->names, "r/web:1") && strlist_has(&thing->names, "r/web:2"));
 
     strlist_add(&used, OWNED_IMAGE ID_A);
-    assert_false(owned_is_used(thing, &used));
+    assert_int_equal(owned_use_of(thing, &used), OWNED_UNUSED);
+    strlist_add(&used, OLD_DIGEST DIGEST);
+    assert_int_equal(owned_use_of(thing, &used), OWNED_HISTORY);
     strlist_add(&used, KEPT_DIGEST DIGEST);
-    assert_true(owned_is_used(thing, &used));
+    assert_int_equal(owned_use_of(thing, &used), OWNED_NEEDED);
     owned_forget(&agent, thing);
     assert_int_equal(rmdir(directory), 0);
+}
+
+static void unused_images_yield_first_and_then_the_oldest(void **state)
+{
+    const uint64_t now_ms = 10 * OWNED_IMAGE_DELAY_MS;
+    struct owned_thing things[] = {
+        {.token = OWNED_IMAGE "needed"},
+        {OWNED_SECRET "unused", .due_ms = now_ms + 1},
+        {OWNED_IMAGE "just-pulled", .due_ms = now_ms + 1, .pulled_wall_ms = now_ms - 1},
+        {OWNED_IMAGE "stuck", .is_history = true, .spared_ms = now_ms + 1},
+        {OWNED_IMAGE "third", .is_history = true, .pulled_wall_ms = 2},
+        {OWNED_IMAGE "second", .is_history = true, .pulled_wall_ms = 1},
+        {OWNED_IMAGE "first", .due_ms = now_ms + 1, .pulled_wall_ms = 3},
+    };
+    struct agent agent = {0};
+
+    for (size_t i = 0; i < ARRAY_SIZE(things); i++)
+        DL_APPEND(agent.podman.owned, &things[i]);
+    for (size_t i = ARRAY_SIZE(things) - 1; i >= 4; i--) {
+        assert_ptr_equal(owned_first_to_yield(&agent, now_ms, now_ms), &things[i]);
+        DL_DELETE(agent.podman.owned, &things[i]);
+    }
+    assert_null(owned_first_to_yield(&agent, now_ms, now_ms));
 }
 
 static void a_failed_check_is_one_plain_line(void **state)
@@ -678,6 +703,7 @@ int main(void)
         cmocka_unit_test(an_image_takes_a_limited_number_of_ports),
         cmocka_unit_test(a_path_of_an_image_stays_one_word_of_the_header),
         cmocka_unit_test(only_what_fleet_has_pulled_is_its_own),
+        cmocka_unit_test(unused_images_yield_first_and_then_the_oldest),
         cmocka_unit_test(a_failed_check_is_one_plain_line),
         cmocka_unit_test(a_failure_has_only_the_last_error),
     };

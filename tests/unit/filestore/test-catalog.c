@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/filestore/catalog/commands.h"
+#include "fleetd/filestore/catalog/reach.h"
 
 #define HOSTS 6u /* Their server ids are 1 to HOSTS. */
 #define FILES 8u
@@ -544,6 +545,107 @@ static void test_a_former_voter_keeps_the_last_copy(void **state)
     assert_string_equal(holders(1), "2345");
 }
 
+/* ---- low disks ---- */
+
+static void has_budget(unsigned host, unsigned files)
+{
+    catalog_host_measured(w.catalog, host, files * SIZE, false);
+}
+
+static void on_drop(const char *unit, const char *text, void *data)
+{
+    strbuf_addf(data, "%s: %s", unit, text);
+}
+
+static void assert_told(const char *expected)
+{
+    _cleanup_(strbuf_done) struct strbuf told = {0};
+
+    catalog_tell_drops(w.catalog, w.registry, on_drop, &told);
+    assert_string_equal(told.text ?: "", expected);
+}
+
+static void test_history_yields_to_the_disk_of_any_voter(void **state)
+{
+    for (unsigned file = 1; file <= 5; file++)
+        release(file, true);
+    has_budget(2, 5);
+    pass(2000);
+    assert_told("");
+    has_budget(2, 3);
+    pass(2000);
+    assert_string_equal(holders(2), "");
+    assert_string_equal(holders(3), "1234");
+    assert_told(
+        "web.service: the file store has dropped files of revisions 1, 2, to make space on the disk of node; "
+        "a rollback still reaches revisions 3, 4");
+    assert_told("");
+    has_budget(2, 0);
+    pass(2000);
+    assert_told(
+        "web.service: the file store has dropped files of revision 3, to make space on the disk of node; "
+        "a rollback still reaches revision 4");
+    assert_int_equal(roll_back(3, APPLIED), -ESTALE);
+    assert_non_null(strstr(w.err.text, "a rollback still reaches revision 4"));
+    assert_int_equal(roll_back(0, APPLIED), 0);
+}
+
+static void test_the_way_back_outlasts_newer_failed_revisions(void **state)
+{
+    release(1, true);
+    release(2, false);
+    release(3, true);
+    set_limit("20M");
+    pass(2000);
+    assert_string_equal(holders(1), "1234");
+    assert_told(
+        "web.service: the file store has dropped files of revision 2, to stay within file_store_size; "
+        "a rollback still reaches revision 1");
+}
+
+static void test_an_upload_makes_space_for_its_unpacked_copies(void **state)
+{
+    for (unsigned file = 1; file <= 4; file++)
+        release(file, true);
+    has_budget(1, 6);
+    assert_int_equal(reserve(5, true), 0);
+    pass(2000);
+    assert_string_equal(holders(1), "1234");
+    assert_int_equal(reserve(5, false), 0);
+    step();
+    assert_string_equal(holders(1), "");
+    assert_string_equal(holders(2), "1234");
+}
+
+static void test_only_a_voter_costs_the_cluster_its_history(void **state)
+{
+    for (unsigned file = 1; file <= 3; file++)
+        release(file, true);
+    connects(5);
+    has_budget(4, 0);
+    has_budget(5, 0);
+    pass(5000);
+    assert_string_equal(holders(1), "123");
+    assert_string_equal(holders(2), "1234");
+    assert_false(catalog_is_catching_up(w.catalog, view(), 4));
+    assert_told("");
+    has_budget(4, 3);
+    pass(2000);
+    assert_string_equal(holders(1), "1234");
+}
+
+static void test_an_unused_file_yields_to_a_claim_at_once(void **state)
+{
+    receives(1, 1);
+    receives(2, 1);
+    assert_int_equal(reserve(2, false), 0);
+    receives(1, 2);
+    catalog_host_measured(w.catalog, 1, 0, true);
+    pass(2000);
+    assert_string_equal(holders(1), "2");
+    assert_string_equal(holders(2), "1234");
+}
+
 /* ---- by chance ---- */
 
 static unsigned draw(uint64_t *seed, unsigned count)
@@ -629,6 +731,46 @@ static void test_an_acknowledged_file_stays_on_two_voters(void **state)
         }
     }
     assert_true(releases > 200);
+}
+
+/* Disks fill and empty while revisions come, fail, and are rolled back. */
+static void test_full_disks_take_nothing_that_is_protected(void **state)
+{
+    unsigned releases = 0, drops = 0;
+
+    for (uint64_t first = 1; first <= 40; first++) {
+        uint64_t seed = first;
+        int current = -1, healthy = -1, before = -1;
+
+        tear_down(state);
+        set_up(state);
+        for (unsigned i = 0; i < 4000; i++) {
+            _cleanup_(strbuf_done) struct strbuf told = {0};
+            const int previous = current;
+
+            if (draw(&seed, 20) == 0) {
+                const unsigned host = 1 + draw(&seed, HOSTS), files = draw(&seed, 3 * FILES);
+
+                catalog_host_measured(w.catalog, host, files * SIZE, files == 0);
+            }
+            do_something(&seed, &current);
+            if (current != previous) {
+                const bool is_healthy = previous >= 0 && draw(&seed, 4) != 0;
+
+                end_rollout(is_healthy);
+                before = current == healthy ? -1 : healthy; /* An even earlier one may be gone already. */
+                healthy = is_healthy ? current : healthy;
+                releases++;
+            }
+            for (const int *file = (int[]){current, healthy, before, FILES}; *file != FILES; file++)
+                if (*file >= 0 && voters_with(*file) < 2)
+                    fail_msg("seed %u, deed %u: only %s have file %d", (unsigned)first, i, holders(*file),
+                             *file);
+            catalog_tell_drops(w.catalog, w.registry, on_drop, &told);
+            drops += told.size > 0;
+        }
+    }
+    assert_true(releases > 200 && drops > 50);
 }
 
 static void test_names(void **state)
@@ -759,7 +901,13 @@ int main(void)
         TEST(test_a_source_that_the_voters_cannot_reach_does_not_count),
         TEST(test_voters_change_only_when_the_files_are_safe),
         TEST(test_a_former_voter_keeps_the_last_copy),
+        TEST(test_history_yields_to_the_disk_of_any_voter),
+        TEST(test_the_way_back_outlasts_newer_failed_revisions),
+        TEST(test_an_upload_makes_space_for_its_unpacked_copies),
+        TEST(test_only_a_voter_costs_the_cluster_its_history),
+        TEST(test_an_unused_file_yields_to_a_claim_at_once),
         TEST(test_an_acknowledged_file_stays_on_two_voters),
+        TEST(test_full_disks_take_nothing_that_is_protected),
         TEST(test_invented_files_of_a_worker_cause_no_work),
         TEST(test_the_reports_and_connections_of_a_worker_have_a_budget),
         TEST(test_an_upload_through_a_worker_outlasts_the_leader),

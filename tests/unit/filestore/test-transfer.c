@@ -132,7 +132,7 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
 
 static void start_hosts(void)
 {
-    static const struct local_store_callbacks store_callbacks = {on_added, on_lost};
+    static const struct local_store_callbacks store_callbacks = {.on_added = on_added, .on_lost = on_lost};
     static const struct port_callbacks port_callbacks = {.on_accept = on_accept};
 
     for (struct host *host = hosts; host < hosts + ARRAY_SIZE(hosts); host++) {
@@ -369,7 +369,8 @@ static void test_the_disk_keeps_space_for_raft(void **state)
     free_bytes = DISK_RESERVE_BYTES + SIZE - FILE_PIECE_SIZE;
     assert_int_equal(fetch(), -ENOSPC);
     assert_string_equal(outcome.why.text,
-                        "not enough disk space: 5M is needed, 100M is free, and 96M must stay free");
+                        "not enough disk space: 5M is needed, 100M is free, and 96M must stay free; old "
+                        "revisions yield by themselves, so free other space, or enlarge the disk");
     assert_int_equal(fetched_size(), 0);
 
     __atomic_store_n(&free_bytes, 0, __ATOMIC_RELAXED);

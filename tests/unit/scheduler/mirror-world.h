@@ -51,6 +51,7 @@ struct lab {
         bool fails[MOVE_TASK_COUNT];
         unsigned asked[MOVE_TASK_COUNT];
         bool has_empty_copies, has_lost_kept_copy;
+        bool lacks_space;
         bool cannot_start; /* Its services fail. */
         enum data_condition condition;
         uint64_t writes; /* They change the digest of its data. */
@@ -111,6 +112,7 @@ static inline void replies(const struct open_task *task, const char *error)
                                         .tag = copy->tag};
     if (copy == NULL)
         result.has_copy = !lab.hosts[task->host].has_lost_kept_copy;
+    result.lacks_space = lab.hosts[task->host].lacks_space;
     result.condition = lab.hosts[task->host].condition;
     result.digest = MOVE_DIGEST_EMPTY + 1 + lab.hosts[task->host].writes;
     result.empty = lab.hosts[task->host].has_empty_copies;

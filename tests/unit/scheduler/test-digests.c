@@ -112,6 +112,28 @@ static void a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest(void **st
     world_done(&w);
 }
 
+static void only_the_images_of_history_may_yield(void **state)
+{
+    _cleanup_(share_container_done) struct share_container lists = {0};
+    Fleet__ShareUnit share = FLEET__SHARE_UNIT__INIT;
+    struct world w;
+
+    begin(&w);
+    resolves(&w, "a", "web@1.service", DIGEST("a"), false);
+    all_report(&w, "active");
+    advance(&w, 60000);
+    user_applies(&w, WEB, CONTAINER("2"));
+    resolves(&w, "a", "web@1.service", DIGEST("b"), true);
+    user_applies(&w, WEB, CONTAINER("3"));
+    resolves(&w, "a", "web@1.service", DIGEST("c"), true);
+    share_container_fill(w.registry, "a", registry_unit(w.registry, "web@1.service"), newest(&w)->content,
+                         &lists, &share);
+    assert_int_equal(share.n_kept_images, 3);
+    assert_int_equal(share.n_old_images, 1);
+    assert_string_equal(share.old_images[0], DIGEST("b"));
+    world_done(&w);
+}
+
 static void repeated_reports_of_a_digest_get_few_shares(void **state)
 {
     struct world w;
@@ -458,6 +480,7 @@ int main(void)
         cmocka_unit_test(the_first_report_counts_and_all_machines_hear_of_it),
         cmocka_unit_test(only_a_machine_of_the_unit_is_believed),
         cmocka_unit_test(a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest),
+        cmocka_unit_test(only_the_images_of_history_may_yield),
         cmocka_unit_test(repeated_reports_of_a_digest_get_few_shares),
         cmocka_unit_test(a_workers_digest_reaches_no_other_machine),
         cmocka_unit_test(two_workers_must_agree),

@@ -4,6 +4,8 @@
 
 #include "tests/unit/scheduler/mirror-world.h"
 
+#include "protocol/disk_uses.h"
+
 /* ---- never two writers ---- */
 
 static void test_a_failover_waits_for_the_longest_stop_of_the_group(void **state)
@@ -228,6 +230,105 @@ static void test_failed_rounds_back_off_and_are_a_problem(void **state)
     host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
     pass(200000);
     assert_null(problem(PROBLEM_MIRROR_BEHIND));
+}
+
+static void is_full(const char *name, bool full)
+{
+    host(name)->lacks_space = host(name)->fails[MOVE_TASK_RECEIVE_ROUND] = full;
+}
+
+static void test_a_mirror_without_space_moves_and_keeps_its_copy_meanwhile(void **state)
+{
+    begin(AUTOMATIC);
+    is_full("b", true);
+    host("c")->delay_ms[MOVE_TASK_RECEIVE_ROUND] = 20000;
+    pass(65000);
+    assert_string_equal(records(), "mb");
+    pass(15000);
+    assert_string_equal(records(), "rb mc");
+    pass(45000);
+    assert_string_equal(records(), "mc");
+    assert_true(would_fail_over());
+}
+
+static void test_a_mirror_stays_for_other_failures_and_avoids_a_low_disk(void **state)
+{
+    Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
+
+    begin(MANUAL);
+    host("b")->fails[MOVE_TASK_RECEIVE_ROUND] = true;
+    pass(100000);
+    assert_string_equal(records(), "mb");
+    health.disk_low = true;
+    scheduler_set_health(w->scheduler, machine_of(w, "c")->id, &health);
+    is_full("b", true);
+    pass(300000);
+    assert_string_equal(records(), "mb");
+    scheduler_set_health(w->scheduler, machine_of(w, "c")->id, NULL);
+    pass(15000);
+    assert_string_equal(records(), "mc");
+}
+
+static void test_a_mirror_returns_if_the_other_machine_is_full_too(void **state)
+{
+    begin(MANUAL);
+    is_full("b", true);
+    is_full("c", true);
+    pass(300000);
+    assert_string_equal(records(), "rb mc");
+    is_full("b", false);
+    pass(450000);
+    assert_string_equal(records(), "mb");
+    assert_null(problem(PROBLEM_MIRROR_BEHIND));
+}
+
+static const struct problem *tells_use(const char *name, unsigned kind, const char *unit)
+{
+    Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
+    Fleet__DiskUse store = {.kind = DISK_USE_FILE_STORE, .unit = "", .bytes = 900 << 20},
+                   use = {.kind = kind, .unit = (char *)unit, .bytes = 300 << 20};
+
+    health.disk_low = true;
+    health.disk_uses = (Fleet__DiskUse *[]){&store, &use};
+    health.n_disk_uses = 2;
+    scheduler_set_health(w->scheduler, machine_of(w, name)->id, &health);
+    pass(2000);
+    return scheduler_problems(w->scheduler, PROBLEM_DISK_LOW);
+}
+
+static void test_a_low_disk_names_its_uses_and_a_remedy(void **state)
+{
+    static const struct {
+        unsigned kind;
+        const char *unit, *end, *advice;
+    } rows[] = {
+        {DISK_USE_DATA, DB, ", 300M for the data of " DB, "fleetctl move " DB},
+        {DISK_USE_JOURNAL, "", ", 300M for the journal", "fleetctl ssh host-a journalctl --vacuum-size=100M"},
+        {DISK_USE_DATA, "x; reboot", "", "fleetctl ssh host-a df -h"},
+        {DISK_USE_KEPT, "", ", 300M for old data that is kept", "fleetctl ssh host-a df -h"},
+        {DISK_USE_KIND_COUNT, "", "", "fleetctl ssh host-a df -h"},
+    };
+    Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
+
+    begin(MANUAL);
+    health.disk_low = health.disk_uses_pending = true;
+    scheduler_set_health(w->scheduler, machine_of(w, "a")->id, &health);
+    pass(10000);
+    assert_null(scheduler_problems(w->scheduler, PROBLEM_DISK_LOW));
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        const struct problem *found = tells_use("a", rows[i].kind, rows[i].unit);
+        _cleanup_(freep) char *end = xasprintf("; that disk uses 900M for the file store%s", rows[i].end);
+
+        assert_true(str_has_suffix(found->reason, end));
+        assert_string_equal(found->advice, rows[i].advice);
+    }
+    is_being_replaced();
+    host("c")->has_empty_copies = true;
+    host("c")->fails[MOVE_TASK_RECEIVE_ROUND] = false;
+    scheduler_set_health(w->scheduler, machine_of(w, "a")->id, NULL);
+    pass(40000);
+    assert_string_equal(tells_use("b", DISK_USE_KEPT, "")->advice,
+                        "fleetctl clean --what=moved --dry-run " DB);
 }
 
 static void test_slow_rounds_are_one_problem(void **state)
@@ -821,6 +922,10 @@ int main(void)
         TEST(test_a_copy_that_lacks_a_directory_needs_a_person),
         TEST(test_a_unit_that_shares_a_mirror_awaits_a_new_one_in_a_failover),
         TEST(test_failed_rounds_back_off_and_are_a_problem),
+        TEST(test_a_mirror_without_space_moves_and_keeps_its_copy_meanwhile),
+        TEST(test_a_mirror_stays_for_other_failures_and_avoids_a_low_disk),
+        TEST(test_a_mirror_returns_if_the_other_machine_is_full_too),
+        TEST(test_a_low_disk_names_its_uses_and_a_remedy),
         TEST(test_slow_rounds_are_one_problem),
         TEST(test_a_reboot_moves_no_disputed_home),
         TEST(test_a_disputed_home_holds_up_no_unit_that_has_parted_from_it),

@@ -1,5 +1,6 @@
 UNIT_TESTS += \
 	tests/unit/worker/test-connect \
+	tests/unit/worker/test-disk-uses \
 	tests/unit/worker/test-journal-entry \
 	tests/unit/worker/test-journal-streams \
 	tests/unit/worker/test-measure \
