@@ -185,6 +185,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/client/certificates.c fleetctl/client/certificates.h \
 	fleetctl/client/endpoint.c fleetctl/client/endpoint.h \
 	fleetctl/client/old_texts.c fleetctl/client/old_texts.h \
+	fleetctl/client/relay.c fleetctl/client/relay.h \
 	fleetctl/client/remembered.c fleetctl/client/remembered.h \
 	fleetctl/client/routes.c fleetctl/client/routes.h \
 	fleetctl/client/ssh.c fleetctl/client/ssh.h \

@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "fleetctl/client/relay.h"
 #include "fleetctl/client/ssh.h"
 
 /* One is in use; an earlier one may still be ending. */
@@ -173,8 +174,8 @@ static void reap_oldest(struct tunnel *t)
 
 /* ---- starting ---- */
 
-/* Runs ssh with 'fd' as its stdin and stdout, or writes the errno to 'report'. */
-_Noreturn static void run_ssh(const struct tunnel *t, int fd, int report)
+/* Runs ssh with this stdin and stdout, or writes the errno to 'report'. */
+_Noreturn static void run_ssh(const struct tunnel *t, int input, int output, int report)
 {
     sigset_t blocked;
 
@@ -187,8 +188,8 @@ _Noreturn static void run_ssh(const struct tunnel *t, int fd, int report)
     sigprocmask(SIG_SETMASK, &blocked, NULL);
     signal(SIGPIPE, SIG_DFL);
     signal(SIGINT, SIG_DFL);
-    dup2(fd, STDIN_FILENO);
-    dup2(fd, STDOUT_FILENO);
+    dup2(input, STDIN_FILENO);
+    dup2(output, STDOUT_FILENO);
     dup3(report, REPORT_FD, O_CLOEXEC);
     /* curl's sockets are inherited. With our end of its own connection, ssh would never read the end of
      * its input. */
@@ -198,15 +199,19 @@ _Noreturn static void run_ssh(const struct tunnel *t, int fd, int report)
     _exit(SSH_FAILED);
 }
 
+/* "ssh -W" runs no shell, so its output needs no relay. */
 static int spawn(const struct tunnel *t, int fd, pid_t *ret)
 {
+    _cleanup_(closep) int relayed = -1;
     int report[2], error;
 
+    if (t->forwards && (relayed = relay_start(fd)) < 0)
+        return relayed;
     if (pipe2(report, O_CLOEXEC) < 0)
         return -errno;
     *ret = fork();
     if (*ret == 0)
-        run_ssh(t, fd, report[1]);
+        run_ssh(t, fd, t->forwards ? relayed : fd, report[1]);
     error = *ret < 0 ? errno : 0;
     close(report[1]);
     if (read(report[0], &error, sizeof error) > 0)

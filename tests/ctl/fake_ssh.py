@@ -30,6 +30,7 @@ if "SSH_FAILS" in os.environ:
 if "-W" in words:
     connect(words[words.index("-W") + 1])
 elif "--" in words:
+    os.write(1, os.environ.get("SSH_GREETING", "").encode())
     os.execv("/bin/sh", ["sh", "-c", " ".join(words[words.index("--") + 1:])])
 else:
     print("a shell")

@@ -257,6 +257,17 @@ def test_tunnel_to_a_socket(b: Bench) -> None:
     assert ssh.calls()[1][:7] == ["-o", "ConnectTimeout=5", "-o", 'UserKnownHostsFile="~/k"', "-l", "core", "-T"]
 
 
+def test_tunnel_skips_what_the_login_prints(b: Bench) -> None:
+    ssh = Ssh(b)
+    b.fake.add("a.service", SERVICE)
+    for greeting in ("Welcome\n", "HTTP", "x" * 65000):
+        b.expect(["--tunnel=gate", "cat", "a"], 0, SERVICE, "", env=dict(ssh.env, SSH_GREETING=greeting))
+    b.expect(["--tunnel=gate", "cat", "a"], 1, "", ["does not speak HTTP"], env=dict(ssh.env, SSH_GREETING="x" * 70000))
+    os.unlink(os.path.join(b.folder, "bin", "fleetctl"))
+    b.expect(["--tunnel=gate", "cat", "a"], 1, "", ["Log in as debian\n", "fleetctl is not installed on gate\n"],
+             env=dict(ssh.env, SSH_GREETING="Log in as debian\n"))
+
+
 def test_tunnel_to_http(b: Bench) -> None:
     ssh = Ssh(b)
     b.fake.add("a.service", SERVICE)

@@ -132,7 +132,6 @@ def test_the_survey_names_all_obstacles(lab: Lab) -> None:
         assert part in said and "\x1b" not in said, said
     for number in (1, 2):
         rename(number, f"node{number}")
-    lab.node1.write("/root/.bashrc", "")
     assert "Host key verification failed" in laptop(lab, "fleetctl setup --known-hosts-file=/dev/null root@node1", status=1)
     said = laptop(lab, "fleetctl setup --dry-run root@node1; test ! -e x")
     assert "install podman nftables rsync;" in said and "as 10.77.0.1" in said, said
