@@ -4,6 +4,7 @@
 #include "base/hostname.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -44,6 +45,16 @@ bool hostname_or_address(const char *text)
 
     return inet_pton(AF_INET6, text, &ip) == 1 ||
            (size > 0 && size <= HOSTNAME_BYTES_MAX && !is_mark(text[0]) && strspn(text, NAME_CHARS) == size);
+}
+
+char *hostname_machine_name(const char *hostname)
+{
+    const int size = (int)strcspn(hostname, ".");
+    char *name = size > 0 ? xasprintf("%.*s" MACHINE_NAMES, size, hostname) : NULL;
+
+    for (char *c = name; c != NULL && *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return name;
 }
 
 char *hostname_of_address(const char *address)

@@ -14,5 +14,11 @@ void hostname_clean(char *name);
 /* Whether 'text' has the form of an IP address or a host name. */
 bool hostname_or_address(const char *text);
 
+#define MACHINE_NAMES ".machine"
+
+/* A machine's DNS name, without the cluster's domain: "vps1.machine" for "VPS1.provider.example". NULL: it
+ * has no host name. The caller owns it. */
+char *hostname_machine_name(const char *hostname);
+
 /* The host of "host:port" or "[address]:port". The caller owns it. */
 char *hostname_of_address(const char *address);

@@ -15,6 +15,7 @@
 #include <sys/xattr.h>
 
 #include "base/alloc.h"
+#include "base/hostname.h"
 #include "base/podman_generator.h"
 #include "base/times.h"
 #include "dns/client/lookup.h"
@@ -198,12 +199,15 @@ static void gather_names(struct host_facts *facts)
 {
     _cleanup_(tool_output_done) struct tool_output found = {0};
     _cleanup_(freep) struct lookup_address *addresses = NULL;
+    _cleanup_(freep) char *own = hostname_machine_name(ctl_api_text(facts->status, "hostname"));
     struct names_conf conf;
     size_t count;
     int r;
 
+    if (own == NULL)
+        return;
     names_conf_read(NAMES_CONF, &conf);
-    facts->name = xasprintf("%s.machine.%s", ctl_api_text(facts->status, "hostname"), conf.domain);
+    facts->name = xasprintf("%s.%s", own, conf.domain);
     r = lookup_addresses(&conf, facts->name, AF_UNSPEC, &addresses, &count);
     if (r < 0) {
         facts->names = r == -ECONNREFUSED ? NAMES_NO_SERVER : NAMES_NO_ANSWER;

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/records.h"
@@ -473,7 +474,7 @@ static void add_service(const struct scheduler *scheduler, const char *name, con
     const struct registry_unit *instance = is_direct ? find_instance(scheduler, service) : NULL;
     const struct registry_machine *machine =
         instance != NULL ? registry_machine(scheduler->registry, instance->target) : NULL;
-    _cleanup_(freep) char *host = machine != NULL ? service_machine_name(machine) : NULL;
+    _cleanup_(freep) char *host = machine != NULL ? hostname_machine_name(machine->hostname) : NULL;
 
     add_variable(text, alias, "HOST", "");
     strbuf_addf(text, "%s.%s\n", host != NULL ? host : name, domain);

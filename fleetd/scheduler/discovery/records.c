@@ -3,11 +3,11 @@
 
 #include "fleetd/scheduler/discovery/records.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "base/numbering.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
@@ -620,16 +620,6 @@ static void fill_service(const struct scheduler *scheduler, const struct service
 }
 
 /* ---- machines ---- */
-
-char *service_machine_name(const struct registry_machine *machine)
-{
-    const int size = (int)strcspn(machine->hostname, ".");
-    char *name = size > 0 ? xasprintf("%.*s" MACHINE_NAMES, size, machine->hostname) : NULL;
-
-    for (char *c = name; c != NULL && *c != '\0'; c++)
-        *c = (char)tolower((unsigned char)*c);
-    return name;
-}
 
 /* Host names may differ only in their domain. Then the name belongs to the machine that joined first. */
 static void fill_machine(const struct scheduler *scheduler, Fleet__ServiceRecord *record)

@@ -5,8 +5,6 @@
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/machine_address.h"
 
-#define MACHINE_NAMES ".machine" /* "node3.machine" is the name of a machine. */
-
 /* The service that has this name or this address; NULL: nobody announces or needs it. */
 const struct service *service_behind(const struct scheduler *scheduler, const char *name);
 
@@ -23,6 +21,3 @@ bool service_has_other(const struct scheduler *scheduler, const struct service *
 
 /* Whether a machine may have an instance and has not called this leader yet. */
 bool service_is_unknown(const struct scheduler *scheduler, const struct service *service);
-
-/* "node3.machine"; NULL: the machine has no host name. The caller owns it. */
-char *service_machine_name(const struct registry_machine *machine);

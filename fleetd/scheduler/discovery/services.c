@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "base/network.h"
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/index.h"
@@ -133,7 +134,7 @@ static void note_machine(struct scheduler *scheduler, const char *id, const stru
     mark_name(scheduler, known->name);
     free(known->name);
     free(known->facts);
-    known->name = exists ? service_machine_name(machine) : NULL;
+    known->name = exists ? hostname_machine_name(machine->hostname) : NULL;
     known->facts = TAKE_PTR(facts);
     mark_name(scheduler, known->name);
     scheduler_mark_services_on(scheduler, id);

@@ -196,6 +196,18 @@ static void test_hostnames(void **state)
     assert_false(hostname_or_address("root@10.0.0.1") || hostname_or_address("fe80::1;x"));
 }
 
+static void test_machine_names(void **state)
+{
+    static const char *const cases[][2] = {
+        {"node1", "node1.machine"}, {"VPS1.provider.example", "vps1.machine"}, {"", "none"}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *name = hostname_machine_name(cases[i][0]);
+
+        assert_string_equal(name ?: "none", cases[i][1]);
+    }
+}
+
 static struct strlist logged;
 
 static void catch_log(int priority, const char *message, const char *const *fields)
@@ -521,6 +533,7 @@ int main(void)
         cmocka_unit_test(test_plain_text_is_cut_between_characters),
         cmocka_unit_test(test_what_a_journal_prints),
         cmocka_unit_test(test_hostnames),
+        cmocka_unit_test(test_machine_names),
         cmocka_unit_test(test_str_distance),
         cmocka_unit_test(test_log_is_plain_and_short),
         cmocka_unit_test(test_strlist_split),
