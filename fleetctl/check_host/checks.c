@@ -24,6 +24,11 @@
 #define NEEDS_CONFIG "install fleetd, correct its fleet.conf, or " AS_ROOT
 #define USE_NTP      "timedatectl set-ntp true, or install chrony"
 #define ANY_FIREWALL "in this host's firewall and in your provider's (" GUIDE ")"
+/* Whoever opens only the port that has failed meets the next one at once. */
+#define ALLOW_ALL                                                                                           \
+    "allow all traffic between the machines, in your provider's firewall and in the hosts' own: at least "  \
+    "TCP 7390, the dynamic_ports (TCP and UDP 20000-29999), each port of Announce=, and UDP 51820 for the " \
+    "add-on mesh (" GUIDE ")"
 
 static json_t *__attribute__((format(printf, 3, 4)))
 verdict(const char *state, const char *remedy, const char *format, ...)
@@ -289,8 +294,8 @@ static json_t *check_member(const struct host_facts *f)
     if (member->address == NULL)
         return UNCHECKED("to try the way to a cluster: fleetctl check-host MEMBER", "no member was named");
     if (member->error != NULL)
-        return UNFIT("check the address, and run fleetctl check-host on that member",
-                     "cannot connect to %s: %s", member->address, member->error);
+        return UNFIT("check the address, and that fleetd runs there; " ALLOW_ALL, "cannot connect to %s: %s",
+                     member->address, member->error);
     if (member->is_this_host)
         return UNCHECKED("name another host", "%s is this host", member->address);
     if (member->machine_id[0] == '\0')
@@ -314,7 +319,8 @@ static json_t *check_names(const struct host_facts *f)
                        "fleet-dns is not running, so units cannot find services by name");
     default:
         return UNCHECKED("run fleetctl check-host again when this host is ready in a cluster",
-                         "no name of the cluster was looked up (%s)", f->ports_error ?: "getent is missing");
+                         "no name of the cluster was looked up (%s)",
+                         f->ports_error ?: "getent or the host name is missing");
     }
 }
 
@@ -356,7 +362,7 @@ static json_t *check_cluster_port(const struct host_facts *f)
                  *closed = find_blocked(f, "cluster") ?: find_port(f, "cluster", PORT_REFUSED);
 
     if (closed != NULL)
-        return port_verdict(f, CHECK_UNFIT, "allow the port " ANY_FIREWALL, closed);
+        return port_verdict(f, CHECK_UNFIT, ALLOW_ALL, closed);
     if (open == NULL)
         return without_ports(f);
     return OK("%s can connect to %s", ctl_api_text(f->ports, "from"), ctl_api_text(open, "address"));
@@ -442,8 +448,20 @@ static json_t *passage_verdict(const struct host_facts *f, struct passage_result
     if (!f->firewall.is_known)
         return UNCHECKED(!f->is_root ? AS_ROOT : "make sure that nft list ruleset and ufw status work",
                          "the firewall's rules for %s cannot be read", what);
-    return UNCHECKED("compare the rules with " GUIDE, "fleetctl cannot tell whether the rules of %s allow %s",
-                     result.tool, what);
+    return UNCHECKED(streq(result.tool, "iptables") ? remedy : "compare the rules with " GUIDE,
+                     "fleetctl cannot tell whether the rules of %s allow %s", result.tool, what);
+}
+
+static char *opening_command(const char *tool, const char *ports)
+{
+    if (streq(tool, "ufw"))
+        return xasprintf("ufw allow from NETWORK to any port %s proto tcp (" GUIDE ")", ports);
+    if (streq(tool, "firewalld"))
+        return xasprintf("firewall-cmd --permanent --add-port=%s/tcp && firewall-cmd --reload (" GUIDE ")",
+                         ports);
+    if (streq(tool, "iptables"))
+        return xstrdup("run fleetctl setup, or iptables -I INPUT -s NETWORK -j ACCEPT (" GUIDE ")");
+    return xasprintf("accept TCP %s from the other machines in the input chain (" GUIDE ")", ports);
 }
 
 static json_t *ports_verdict(const struct host_facts *f, struct passage_result result, unsigned first,
@@ -453,12 +471,7 @@ static json_t *ports_verdict(const struct host_facts *f, struct passage_result r
     _cleanup_(freep) char *ports =
         first == last ? xasprintf("%u", first) : xasprintf("%u%c%u", first, is_ufw ? ':' : '-', last);
     _cleanup_(freep) char *what = xasprintf("TCP port%s %s", first == last ? "" : "s", ports);
-    _cleanup_(freep) char *remedy =
-        is_ufw ? xasprintf("ufw allow from NETWORK to any port %s proto tcp (" GUIDE ")", ports)
-        : streq(result.tool, "firewalld")
-            ? xasprintf("firewall-cmd --permanent --add-port=%s/tcp && firewall-cmd --reload (" GUIDE ")",
-                        ports)
-            : xasprintf("accept %s from the other machines in the input chain (" GUIDE ")", what);
+    _cleanup_(freep) char *remedy = opening_command(result.tool, ports);
 
     return passage_verdict(f, result, what, CHECK_UNFIT, remedy);
 }
@@ -484,7 +497,7 @@ static json_t *check_dynamic_ports(const struct host_facts *f)
         return without_config(f);
     if (result.passage != PASSAGE_CLOSED && blocked != NULL && first <= PORT_CHECK_DYNAMIC &&
         PORT_CHECK_DYNAMIC <= last)
-        return port_verdict(f, CHECK_UNFIT, "allow the dynamic_ports of fleet.conf " ANY_FIREWALL, blocked);
+        return port_verdict(f, CHECK_UNFIT, ALLOW_ALL, blocked);
     return ports_verdict(f, result, first, last);
 }
 

@@ -52,7 +52,7 @@ void problems_find_in_cluster_port(const struct host *host, struct findings *out
     if (host->port.failures >= PORT_CHECK_FAILURES)
         findings_add(out, PROBLEM_PORT_UNREACHABLE, host->id,
                      xasprintf("%s; if its fleetd stops, the machine counts as lost and its units run "
-                               "twice: open the port in its firewall",
+                               "twice: open the port in its firewall, and in your provider's",
                                host->port.failure));
     else if (!host->port.is_open)
         findings_add_unknown(out, PROBLEM_PORT_UNREACHABLE, host->id);

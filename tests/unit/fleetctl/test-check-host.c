@@ -131,6 +131,32 @@ static void test_what_is_unknown_is_not_ok(void **state)
                 "nftables=unchecked dynamic-ports=unchecked forwarding=unchecked");
 }
 
+static void assert_remedy(const struct host_facts *facts, const char *name, const char *part)
+{
+    _cleanup_(json_decrefp) json_t *checks = checks_run(facts);
+    const char *remedy = ctl_api_text(ctl_api_find(checks, "name", name), "remedy");
+
+    if (strstr(remedy, part) == NULL)
+        fail_msg("%s: %s", name, remedy);
+}
+
+static void test_a_closed_port_names_the_firewalls(void **state)
+{
+    _cleanup_(json_decrefp) json_t *closed =
+        json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "ports", "purpose", "cluster", "result", "timed out",
+                  "purpose", "dynamic", "result", "timed out");
+    static const char *const names[] = {"member", "cluster-port", "dynamic-ports"};
+    struct host_facts facts = fit_host();
+
+    facts.ports = closed;
+    facts.member = (struct member_facts){.address = "10.0.0.1:7390", .error = "Connection timed out"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        assert_remedy(&facts, names[i],
+                      "provider's firewall and in the hosts' own: at least TCP 7390, the dynamic_ports");
+    facts.firewall.has_legacy = true;
+    assert_remedy(&facts, "firewall", "iptables -I INPUT");
+}
+
 static void test_rules_of_ufw(void **state)
 {
     static const struct {
@@ -166,6 +192,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_fault_has_its_finding),
         cmocka_unit_test(test_what_is_unknown_is_not_ok),
+        cmocka_unit_test(test_a_closed_port_names_the_firewalls),
         cmocka_unit_test(test_rules_of_ufw),
     };
 
