@@ -74,19 +74,31 @@ char *network_find(const struct network *network, const char *address, const cha
     return network_has(network, host) ? TAKE_PTR(host) : NULL;
 }
 
-bool network_is_private(const struct network *network)
+/* Whether a private range has the address, and is at least as large as a network with this prefix. */
+static bool is_private(const char *address, unsigned prefix)
 {
     /* RFC 1918, 6598, 2544 and 4193. */
     static const char *const ranges[] = {"10.0.0.0/8",    "172.16.0.0/12", "192.168.0.0/16",
                                          "100.64.0.0/10", "198.18.0.0/15", "fc00::/7"};
-    _cleanup_(freep) char *first = network_address(network, 0);
     struct network range;
 
     for (size_t i = 0; i < ARRAY_SIZE(ranges); i++)
-        if (network_parse(ranges[i], &range, NULL) == 0 && range.prefix <= network->prefix &&
-            network_has(&range, first))
+        if (network_parse(ranges[i], &range, NULL) == 0 && range.prefix <= prefix &&
+            network_has(&range, address))
             return true;
     return false;
+}
+
+bool network_is_private(const struct network *network)
+{
+    _cleanup_(freep) char *first = network_address(network, 0);
+
+    return is_private(first, network->prefix);
+}
+
+bool network_address_is_private(const char *address)
+{
+    return is_private(address, bits_of(AF_INET6));
 }
 
 enum address_scope network_address_scope(const char *address)

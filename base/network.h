@@ -30,6 +30,7 @@ bool network_overlaps(const struct network *a, const struct network *b);
 
 /* Whether the network is within a range that the Internet does not route. */
 bool network_is_private(const struct network *network);
+bool network_address_is_private(const char *address);
 
 enum address_scope {
     ADDRESS_HOST,     /* It leads to the same host from everywhere. */

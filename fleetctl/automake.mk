@@ -305,6 +305,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
 	fleetctl/wait/goals.c fleetctl/wait/goals.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
+	fleetctl/wait/outside.c fleetctl/wait/outside.h \
 	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \
 	fleetctl/wait/results.c fleetctl/wait/results.h \
 	fleetctl/wait/retry.c fleetctl/wait/retry.h \

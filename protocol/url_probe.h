@@ -41,3 +41,6 @@ static inline uint64_t url_visit_wait_ms(uint64_t asked_ms)
         return URL_PROBE_MIN_MS;
     return asked_ms < URL_PROBE_MAX_MS ? asked_ms : URL_PROBE_MAX_MS;
 }
+
+#define OUTER_IPV4_KEY      "outer_ipv4" /* The metadata with the address for visitors. */
+#define URL_ENTRY_HOSTS_MAX 16u          /* In a response to GET /urls/NAME. */

@@ -285,6 +285,15 @@ paths:
                   while the unit is not to run. Since feature level 14.
               startTimeoutMs: {type: integer, description: How long a new copy may take to serve. Since feature level 14.}
               startUnlimited: {type: boolean, description: The unit's start has no timeout. Since 3.3.0.}
+              entryHosts:
+                type: array
+                items:
+                  type: object
+                  required: [hostname, address]
+                  properties:
+                    hostname: {type: string}
+                    address: {type: string, description: "Its metadata outer_ipv4, or else its IP address within the cluster."}
+                description: Up to 16 machines whose proxy runs on port 80 or 443, for a client that tries them from outside. Since 3.3.0.
               lostProxies:
                 type: string
                 description: If the unit has PublishPassword= or PublishAllow=, the lost machines whose proxies may lack these rules.

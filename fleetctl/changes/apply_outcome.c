@@ -242,6 +242,8 @@ void apply_outcome_add_file_goals(struct goals *goals, const struct apply_files 
             goals_add(goals, GOAL_PROBED, file->name);
         if (r->mirror.interval_ms > 0)
             goals_add(goals, GOAL_MIRRORED, file->name);
+        if (r->publish.served != 0 && streq(ctl_api_text(unit, "action"), "created"))
+            goals_add(goals, GOAL_ENTRY, file->name);
         if (r->publish.count > 0)
             goals_add(goals, GOAL_PUBLISHED, file->name);
     }

@@ -10,6 +10,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/wait.h"
 
@@ -22,7 +23,7 @@ static const struct {
     [GOAL_DEPENDENT] = {CTL_EXIT_DONE, true},  [GOAL_PREPARED] = {CTL_EXIT_UNKNOWN, true},
     [GOAL_PROBED] = {CTL_EXIT_FAILED, false},  [GOAL_MIRRORED] = {CTL_EXIT_DONE, false},
     [GOAL_PUBLISHED] = {CTL_EXIT_DONE, false}, [GOAL_RESTARTED] = {CTL_EXIT_DONE, false},
-    [GOAL_SUCCEEDED] = {CTL_EXIT_DONE, false},
+    [GOAL_SUCCEEDED] = {CTL_EXIT_DONE, false}, [GOAL_ENTRY] = {CTL_EXIT_DONE, false},
 };
 
 void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind)
@@ -83,6 +84,16 @@ static int wait_for_urls(struct goals *goals)
     return delivery_wait_for_routes(&comparison, &goals->units[GOAL_PUBLISHED]);
 }
 
+/* New proxies publish the URLs that were applied before them. An error only costs the warning. */
+static void look_at_proxies(struct goals *goals, const char *proxy)
+{
+    _cleanup_(json_decrefp) json_t *routes = NULL;
+
+    board_end(&goals->board);
+    if (ctl_api_get(goals->ctl->api, "urls", proxy, &routes, NULL) == 0)
+        outside_look(json_object_get(routes, "entryHosts"), &(struct strlist){0});
+}
+
 static int wait_for_kind(struct goals *goals, enum goal_kind kind)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
@@ -110,6 +121,7 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     case GOAL_PREPARED: return wait_until_prepared(ctl, units);
     case GOAL_PROBED: unit_warnings_print(ctl, units, &goals->places); return CTL_EXIT_DONE;
     case GOAL_MIRRORED: return mirrors_wait_for_copies(ctl, units);
+    case GOAL_ENTRY: look_at_proxies(goals, units->items[0]); return CTL_EXIT_DONE;
     default: return wait_for_urls(goals);
     }
 }

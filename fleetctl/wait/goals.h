@@ -20,6 +20,7 @@ enum goal_kind {
     GOAL_PREPARED,   /* The unit is only loaded, but its preparation can fail. */
     GOAL_PROBED,     /* Its machines have probed its ports, and its warnings are printed. */
     GOAL_MIRRORED,   /* Its mirror has a first copy. */
+    GOAL_ENTRY,      /* It is a new proxy, and this computer tries its hosts from outside. */
     GOAL_PUBLISHED,  /* The proxies serve its URLs. All URLs that the other goals affect are compared, too. */
     GOAL_KIND_COUNT,
 };

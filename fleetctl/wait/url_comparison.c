@@ -12,6 +12,7 @@
 #include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/url_probe.h"
@@ -444,6 +445,32 @@ static int report(const struct url_comparison *c, const struct compared_url *url
     return verdict.exit;
 }
 
+/* A URL whose first release has failed is still new when another one repairs it. */
+static bool is_first_published(const struct url_comparison *c, const struct compared_url *url)
+{
+    const enum url_response before = url_probe_response(json_object_get(c->ctl->urls_before, url->url));
+
+    if (url->unit == NULL || !url_response_is_served(url_probe_response(url->probe)))
+        return false;
+    if (c->ctl->urls_before == NULL || c->changed->count == 0 || expectation(url) != NULL)
+        return false;
+    return before == URL_NOT_ASKED || before == URL_FAILS;
+}
+
+static void look_from_outside(const struct url_comparison *c)
+{
+    _cleanup_(strlist_done) struct strlist urls = {0};
+    const json_t *entry_hosts = NULL;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (is_first_published(c, &c->urls[i])) {
+            strlist_add(&urls, c->urls[i].url);
+            entry_hosts = json_object_get(c->urls[i].routes, "entryHosts");
+        }
+    if (urls.count > 0)
+        outside_look(entry_hosts, &urls);
+}
+
 int url_comparison_run(struct url_comparison *comparison)
 {
     json_t *before = comparison->changed->count > 0 ? comparison->ctl->urls_before : NULL, *probe;
@@ -463,6 +490,7 @@ int url_comparison_run(struct url_comparison *comparison)
     for (size_t i = 0; i < comparison->count; i++)
         if (comparison->urls[i].probe != NULL)
             code = rollout_worse_status(code, report(comparison, &comparison->urls[i]));
+    look_from_outside(comparison);
     return code;
 }
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import socket
 
 from bench import Bench
 from fake_fleetd import Json
@@ -138,3 +139,24 @@ def test_a_rollback_to_a_missing_page_says_so(b: Bench) -> None:
         respond(b, [before], [{**PAGE, "status": status}])
         err = b.expect(["rollback", "api.service"], 0, [f"Published {SHOP}\n"], None)[2]
         assert (f"WARNING: {SHOP} responds with 404 after this rollback" in err) == warns, err
+
+
+def test_only_a_new_url_is_tried_from_outside(b: Bench) -> None:
+    with socket.socket() as entry:
+        entry.bind(("127.0.0.1", 0))
+        port = entry.getsockname()[1]
+        url = f"tcp://shop.test:{port}"
+        served = {**PAGE, "url": url, "changed": True}
+
+        def apply(before: list[Json]) -> str:
+            command = changes(b)
+            b.file("api.service", f"{SERVICE}[X-Fleet]\nAnnounce=80\nPublish={SHOP}\n")  # The leader names the URLs.
+            b.fake.on("GET", "/urls/api.service", json={"urls": [{"url": url, "state": "active"}], "expected": [],
+                                                        "entryHosts": [{"hostname": "edge", "address": "127.0.0.1"}]})
+            respond(b, before, [served])
+            return b.expect(command, 0, [f"Published {url}"], None)[2]
+
+        assert f"cannot connect to edge (127.0.0.1): Connection refused. Allow TCP port {port} from" in apply([])
+        assert apply([served]) == ""
+        entry.listen()
+        assert apply([]) == ""

@@ -103,6 +103,14 @@ void api_machine_add_capacity(json_t *json, const struct machine_capacity *capac
     http_json_set_count(json, "otherCpuPercent", capacity->other_cpu);
 }
 
+const char *api_machine_label(const struct registry_machine *machine, const char *key)
+{
+    for (size_t i = 0; i < machine->label_count; i++)
+        if (streq(machine->labels[i].key, key))
+            return machine->labels[i].value;
+    return "";
+}
+
 void api_machine_set_metadata(json_t *json, const struct registry_machine *machine)
 {
     json_t *metadata = json_object();

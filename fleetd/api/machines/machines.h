@@ -15,6 +15,9 @@ const char *api_machine_state(const struct scheduler *scheduler, const struct re
 
 const char *api_machine_availability(const struct registry_machine *machine);
 
+/* The value of a key of its metadata; "": it has none. */
+const char *api_machine_label(const struct registry_machine *machine, const char *key);
+
 void api_machine_set_metadata(json_t *json, const struct registry_machine *machine);
 
 /* Why the machine cannot be asked now; NULL: it can. The caller owns the text. */

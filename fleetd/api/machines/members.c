@@ -82,14 +82,6 @@ static enum server_role take_role(struct members *members, uint64_t server_id)
     return SERVER_REMOVED;
 }
 
-static const char *value_of(const struct registry_machine *machine, const char *key)
-{
-    for (size_t i = 0; i < machine->label_count; i++)
-        if (streq(machine->labels[i].key, key))
-            return machine->labels[i].value;
-    return "";
-}
-
 static json_t *machine_json(struct members *members, const struct registry_machine *machine)
 {
     json_t *json = server_json(members, machine->server_id, machine->cluster_address,
@@ -102,7 +94,7 @@ static json_t *machine_json(struct members *members, const struct registry_machi
     if (!registry_trusts_all(api_registry(members->request)) && !machine->trusted)
         json_object_set_new(json, "untrusted", json_true());
     if (members->spread_by[0] != '\0')
-        http_json_set_text(json, "value", value_of(machine, members->spread_by));
+        http_json_set_text(json, "value", api_machine_label(machine, members->spread_by));
     http_json_set_if_true(json, "leaving", machine->leaving);
     return json;
 }

@@ -4,11 +4,15 @@
 #include "fleetd/api/units/proxies.h"
 
 #include "base/alloc.h"
+#include "base/hostname.h"
+#include "base/network.h"
 #include "constraints/fit.h"
+#include "fleetd/api/machines/machines.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
+#include "protocol/url_probe.h"
 #include "raftstore/registry/route_claims.h"
 #include "units/name.h"
 
@@ -214,4 +218,45 @@ bool proxies_find_port(const struct api_request *request, const char *name, uint
             return true;
         }
     return false;
+}
+
+static bool takes_visitors(const struct api_request *request, const struct registry_machine *machine,
+                           const struct strlist *parts)
+{
+    for (size_t i = 0; i < parts->count; i++) {
+        const struct registry_unit *unit = registry_unit(api_registry(request), parts->items[i]);
+
+        if (unit != NULL && (port_on(request, unit, machine, "http") == 80 ||
+                             port_on(request, unit, machine, "https") == 443))
+            return true;
+    }
+    return false;
+}
+
+/* A machine chooses its addresses, and a client connects to them. So each must lead to another host. */
+static void add_entry_host(const struct registry_machine *machine, json_t *hosts)
+{
+    const char *outer = api_machine_label(machine, OUTER_IPV4_KEY);
+    _cleanup_(freep) char *own = hostname_of_address(machine->cluster_address);
+    const char *address = outer[0] != '\0' ? outer : own;
+
+    if (network_address_scope(address) == ADDRESS_HOST)
+        json_array_append_new(hosts, json_pack("{s:o, s:s}", "hostname", http_json_text(machine->hostname),
+                                               "address", address));
+}
+
+json_t *proxies_entry_hosts(const struct api_request *request)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+    const struct registry_unit *loader;
+    json_t *hosts = json_array();
+
+    REGISTRY_FOREACH (loader, api_registry(request), INDEX_PROXIES, "")
+        route_add_proxy_parts(loader, &parts);
+    for (size_t i = 0; i < count && json_array_size(hosts) < URL_ENTRY_HOSTS_MAX; i++)
+        if (takes_visitors(request, machines[i], &parts))
+            add_entry_host(machines[i], hosts);
+    return hosts;
 }

@@ -26,3 +26,7 @@ struct proxy_port {
  */
 bool proxies_find_port(const struct api_request *request, const char *name, uint64_t turn,
                        struct proxy_port *ret);
+
+/* Some machines whose proxy runs on port 80 or 443, with the addresses that the add-on "dns" gives visitors.
+ * The caller owns the array. */
+json_t *proxies_entry_hosts(const struct api_request *request);

@@ -179,6 +179,7 @@ static void set_expectations(json_t *json, const struct api_request *request,
 int api_urls_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+    _cleanup_(http_json_decrefp) json_t *entry_hosts = NULL;
     _cleanup_(freep) char *lost = NULL;
     json_t *json;
 
@@ -192,5 +193,8 @@ int api_urls_get(struct api_request *request, struct err *err)
     if (registry_wanted_requirements(unit)->publish.guard_count > 0)
         lost = proxies_name_lost(request);
     http_json_set_text(json, "lostProxies", lost);
+    entry_hosts = proxies_entry_hosts(request);
+    if (json_array_size(entry_hosts) > 0)
+        json_object_set(json, "entryHosts", entry_hosts);
     return api_answer_json(request, json);
 }

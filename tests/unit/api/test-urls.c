@@ -334,6 +334,35 @@ static void test_a_url_is_active_only_if_it_is_served(void **state)
     assert_url(world, "the route table is being updated");
 }
 
+static void set_outer_address(struct world *world, const char *id, const char *address)
+{
+    _cleanup_(freep) char *body = xasprintf(
+        "[{\"op\":\"add\",\"path\":\"/%s/metadata/outer_ipv4\",\"value\":{\"value\":\"%s\"}}]", id, address);
+
+    expect(world, 204, (struct ask){"PATCH", V1 "/machines", .body = body});
+}
+
+static void test_entry_hosts_have_addresses_that_lead_to_them(void **state)
+{
+    static const char *const useless[] = {"127.0.0.1", "169.254.0.1", "a.test"};
+    struct world *world = *state;
+
+    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test")));
+    assert_table(world, "https a.test / web 10.96.0.2 80\n");
+    apply(world, 200,
+          UNIT("proxy.service", SERVICE("LoadCredential", "fleet.routes") FLEET("Announce", "http:80")));
+    place(world, "proxy.service", ID_A);
+    fake_scheduler_report(&world->scheduler, "proxy.service", ID_A, "active", true);
+    set_outer_address(world, ID_A, "203.0.113.1");
+    set_outer_address(world, ID_B, "203.0.113.2");
+    assert_url(world, "\"entryHosts\":[{\"address\":\"203.0.113.1\",\"hostname\":\"host-a\"}]");
+    for (size_t i = 0; i < ARRAY_SIZE(useless); i++) {
+        set_outer_address(world, ID_A, useless[i]);
+        assert_url(world, "https://a.test");
+        assert_lacks(world, "entryHosts");
+    }
+}
+
 #define SITE(name, version) UNIT(name, SERVICE("Nice", version) PUBLISH("http://a.test"))
 #define DESTROY(name)       "{\"name\":\"" name "\",\"destroy\":true}"
 #define NEED_NOT_SERVE      "\"expected\":[]"
@@ -619,6 +648,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_dry_run_stores_no_credential, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_name_has_one_service, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_url_is_active_only_if_it_is_served, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_entry_hosts_have_addresses_that_lead_to_them, setup,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(test_a_probe_ends_before_its_request, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_each_revision_must_serve_once, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_site_outlasts_its_unit, setup_proxy, world_teardown),

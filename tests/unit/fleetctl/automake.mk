@@ -5,6 +5,7 @@ FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-check-host \
 	tests/unit/fleetctl/test-compose-guards \
 	tests/unit/fleetctl/test-output \
+	tests/unit/fleetctl/test-outside \
 	tests/unit/fleetctl/test-rows \
 	tests/unit/fleetctl/test-run-like \
 	tests/unit/fleetctl/test-setup-plan \
