@@ -240,6 +240,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/run/unit.c fleetctl/run/unit.h \
 	fleetctl/setup/addresses.c fleetctl/setup/addresses.h \
 	fleetctl/setup/changes.c \
+	fleetctl/setup/dialed.c fleetctl/setup/dialed.h \
 	fleetctl/setup/host_plan.h \
 	fleetctl/setup/package.c fleetctl/setup/package.h \
 	fleetctl/setup/plan.c fleetctl/setup/plan.h \

@@ -10,7 +10,7 @@ extern const char addon_install_script[];
 
 int addon_install_files(struct ctl *ctl, const struct apply_files *files);
 
-/* In an active ufw or firewalld. Call it after the units have started: until then, another program may have
+/* In a firewall that setup knows. Call it after the units have started: until then, another program may have
  * the port. */
 int addon_open_ports(struct ctl *ctl, const struct apply_files *files);
 

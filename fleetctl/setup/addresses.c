@@ -43,6 +43,54 @@ void addresses_choose(const struct survey *host, const struct network *wanted, c
     plan->sets_address = !streq(chosen, own);
 }
 
+static bool is_ipv4(const char *address)
+{
+    return network_address_scope(address) == ADDRESS_HOST && strchr(address, ':') == NULL;
+}
+
+static bool is_public(const char *address)
+{
+    return network_address_scope(address) == ADDRESS_HOST && !network_address_is_private(address);
+}
+
+/* A router that forwards a port of ssh to each of several hosts is none of them. */
+static const char *dialed_alone(const struct survey *host, const struct survey *hosts, size_t count)
+{
+    if (host->dialed == NULL || !is_ipv4(host->dialed))
+        return "";
+    for (size_t i = 0; i < count; i++)
+        if (streq(hosts[i].dialed ?: "", host->dialed) && !streq(hosts[i].id, host->id))
+            return "";
+    return host->dialed;
+}
+
+/* A public address of the host itself comes first. A dialed address that it lacks is that of a NAT. */
+static const char *find_outer(const struct survey *host, const char *dialed)
+{
+    const bool is_own = strlist_has(&host->addresses, dialed);
+
+    if (is_own && is_public(dialed))
+        return dialed;
+    for (size_t i = 0; i < host->defaults.count; i++)
+        if (is_public(host->defaults.items[i]))
+            return host->defaults.items[i];
+    if (!is_own && *dialed != '\0')
+        return dialed;
+    return host->defaults.count > 0 ? host->defaults.items[0] : "";
+}
+
+const char *addresses_outer(const struct survey *host, const char *inner, const struct survey *hosts,
+                            size_t count)
+{
+    const char *found = find_outer(host, dialed_alone(host, hosts, count));
+
+    if (is_public(inner))
+        return "";
+    if (is_public(host->outer) && !is_public(found)) /* A login through a VPN or a jump host sees no NAT. */
+        return host->outer;
+    return is_ipv4(found) && !streq(found, inner) ? found : "";
+}
+
 static bool has_route_into(const struct survey *host, const struct network *network)
 {
     struct network route;
@@ -71,6 +119,14 @@ const char *addresses_for_services(const struct survey *hosts, size_t count)
     return NULL;
 }
 
+/* ip6tables has rules of its own. */
+static bool takes_address(const struct survey *host, const char *address)
+{
+    if (streq(host->firewall, "iptables"))
+        return is_ipv4(address);
+    return network_address_scope(address) == ADDRESS_HOST;
+}
+
 void addresses_plan_rules(const struct survey *host, const struct strlist *members,
                           const struct strlist *ports, struct host_plan *plan, struct strlist *warnings)
 {
@@ -81,11 +137,10 @@ void addresses_plan_rules(const struct survey *host, const struct strlist *membe
     strlist_add_split(&wanted, "80/tcp 443/tcp mesh", ' ');
     for (size_t i = 0; i < ports->count && host_is_new(plan); i++)
         strlist_add(&wanted, ports->items[i]);
-    if (streq(host->firewall, "ufw")) /* Podman adds its own rules to firewalld. */
+    if (!streq(host->firewall, "firewalld")) /* Podman adds its own rules to firewalld. */
         strlist_add_split(&wanted, "podman-input podman-from podman-to", ' ');
     for (size_t i = 0; i < members->count; i++)
-        if (network_address_scope(members->items[i]) == ADDRESS_HOST &&
-            !strlist_has(&host->addresses, members->items[i]))
+        if (takes_address(host, members->items[i]) && !strlist_has(&host->addresses, members->items[i]))
             strlist_add(&wanted, members->items[i]);
     for (size_t i = 0; i < wanted.count; i++) {
         if (strlist_has(&host->rules, wanted.items[i]))
@@ -102,6 +157,11 @@ void addresses_plan_rules(const struct survey *host, const struct strlist *membe
                      xasprintf("%s on %s has no rule for %s: if units need one, see docs/guide/network.md",
                                host->firewall, host->hostname, rules));
     }
+    if (host->forgets_rules && plan->add_rules.count > 0)
+        strlist_take(warnings,
+                     xasprintf("%s has no /etc/iptables/rules.v4, so its next boot loses the new rules: "
+                               "add them to what loads its rules (docs/guide/network.md)",
+                               host->hostname));
     for (size_t i = 0; i < host->own_rules.count; i++)
         if (network_address_scope(host->own_rules.items[i]) == ADDRESS_HOST &&
             !strlist_has(&wanted, host->own_rules.items[i]))

@@ -81,6 +81,19 @@ static void report_start(struct setup *s, size_t host)
         PROGRESS(s, host, "started fleetd");
 }
 
+/* A new host has its address before it joins. A member gets it after its upgrade. */
+static bool request_new_outer(struct session *session, const struct survey *host,
+                              const struct host_plan *plan)
+{
+    return REQUEST_IF(plan->outer != NULL && host_is_new(plan), session, "outer", plan->outer);
+}
+
+static bool request_member_outer(struct session *session, const struct survey *host,
+                                 const struct host_plan *plan)
+{
+    return REQUEST_IF(plan->outer != NULL && !host_is_new(plan), session, "outer", plan->outer);
+}
+
 static bool request_admit(struct session *session, const struct survey *host, const struct host_plan *plan)
 {
     return REQUEST_IF(plan->admits, session, "admit");
@@ -154,7 +167,7 @@ static bool prepare_hosts(struct setup *s)
     return on_all(s, request_packages, report_packages) && on_all(s, request_upload, NULL) &&
            on_all(s, request_install, report_install) && on_all(s, request_admit, NULL) &&
            on_all(s, request_allow, report_allow) && on_all(s, request_start, report_start) &&
-           on_all(s, request_listeners, report_listeners);
+           on_all(s, request_new_outer, NULL) && on_all(s, request_listeners, report_listeners);
 }
 
 /* ---- membership ---- */
@@ -348,5 +361,5 @@ static bool back_up(struct setup *s)
 bool setup_change(struct setup *s)
 {
     return prepare_hosts(s) && back_up(s) && upgrade_stopped(s) && create_cluster(s) && change_members(s) &&
-           upgrade_running(s);
+           upgrade_running(s) && on_all(s, request_member_outer, NULL);
 }

@@ -17,6 +17,7 @@ tree=$state/tree                 # The unpacked tarball, until it is installed.
 previous=$state/previous.tar     # The files of the last working version, until an upgrade has ended.
 unconfigured=$state/unconfigured # This host has created a cluster, which lacks its settings.
 own_rules=$state/rules           # The firewall rules that this script has added.
+outer=/etc/fleet/fleet.conf.d/40-setup-outer.conf
 silence_s=30                     # A client that is silent for so long loses its lock.
 ready_s=60
 lock_s=600
@@ -68,12 +69,23 @@ is_ready()
 
 # ---- firewalls: a rule is a member's address, PORT/PROTOCOL, or a word for an interface ----
 
+# The end of a rule of iptables without a condition.
+refuses_rest='(-m comment --comment ("[^"]*"|[^ ]+) )?-j (REJECT|DROP)'
+
+# Unlike "iptables -S", this creates no table.
+filter_table()
+{
+    iptables-save 2>/dev/null | sed -n '/^\*filter/,/^COMMIT/p'
+}
+
 active_firewall()
 {
     if has ufw && grep -qsx ENABLED=yes /etc/ufw/ufw.conf; then
         echo ufw
     elif systemctl --quiet is-active firewalld.service; then
         echo firewalld
+    elif filter_table | grep -E "^:INPUT DROP |^-A INPUT $refuses_rest" >/dev/null; then
+        echo iptables
     fi
 }
 
@@ -128,13 +140,72 @@ change_firewalld()
     firewall-cmd --permanent "${words[@]}"
 }
 
+# The file from which netfilter-persistent or iptables.service loads the rules at a boot.
+saved_iptables()
+{
+    grep -lsx '\*filter' /etc/iptables/rules.v4 /etc/sysconfig/iptables /etc/iptables/iptables.rules | head -n 1
+}
+
+# Prints the rules of a chain that packets can get to.
+reached_rules()
+{
+    filter_table | sed -En "/^-A $1 $refuses_rest/,\$d; /^-A $1 /p"
+}
+
+list_iptables()
+{
+    { reached_rules INPUT && reached_rules FORWARD; } | sed -En 's/ -m (state|conntrack) --(ct)?state NEW / /
+        s/ -m comment --comment ("[^"]*"|[^ ]+)//; s/^-A (.*) -j (ACCEPT|DROP|REJECT).*/\1/
+        s/^INPUT -i podman\+$/podman-input/p; s/^FORWARD -i podman\+$/podman-from/p; s/^FORWARD -o podman\+$/podman-to/p
+        s/^INPUT -i fleet-mesh$/mesh/p; s,^INPUT -s ([0-9.]+)/32$,\1,p; s,^INPUT -p (tcp|udp) -m ... --dport ([0-9]+)$,\2/\1,p'
+}
+
+# save_iptables add|remove CHAIN RULE: changes one line. iptables-save would also store the rules of Podman and Docker.
+save_iptables()
+{
+    local file
+
+    file=$(saved_iptables)
+    [ -n "$file" ] || return 0
+    file=$(realpath "$file")
+    cp --attributes-only --preserve=all "$file" "$file.new"
+    awk -v adds="$([ "$1" != add ] || echo 1)" -v rule="-A $2 $3" -v end="^COMMIT|^(.[0-9:]+. )?-A $2 $refuses_rest" '
+        /^\*/ { is_filter = $0 == "*filter" }
+        is_filter && adds && $0 ~ end { print rule; adds = 0 }
+        !is_filter || $0 != rule' "$file" >"$file.new"
+    sync "$file.new"
+    mv "$file.new" "$file"
+}
+
+# A new rule comes just before the one that refuses the rest, so the administrator's own rules come first.
+change_iptables()
+{
+    local chain=INPUT words
+
+    case $2 in
+    podman-input) words=(-i podman+) ;;
+    podman-from) chain=FORWARD words=(-i podman+) ;;
+    podman-to) chain=FORWARD words=(-o podman+) ;;
+    mesh) words=(-i fleet-mesh) ;;
+    */*) words=(-p "${2#*/}" -m "${2#*/}" --dport "${2%/*}") ;;
+    *) words=(-s "$2/32") ;;
+    esac
+    words+=(-j ACCEPT)
+    save_iptables "$1" $chain "${words[*]}"
+    if [ "$1" = add ]; then
+        iptables --wait --insert $chain $(($(reached_rules $chain | wc -l) + 1)) "${words[@]}"
+    elif iptables --wait --check $chain "${words[@]}" 2>/dev/null; then
+        iptables --wait --delete $chain "${words[@]}"
+    fi
+}
+
 record_rule()
 {
     install -d -m 700 $state
     grep -qsxF "$1" $own_rules || echo "$1" >>$own_rules
 }
 
-# firewall ufw|firewalld add|remove RULE...
+# firewall ufw|firewalld|iptables add|remove RULE...
 step_firewall()
 {
     local rule
@@ -220,10 +291,15 @@ fact()
     printf '%s=%s\n' "$1" "${value//$'\n'/ }"
 }
 
+# Prints the text behind the key's last "=".
+configured_line()
+{
+    cat /etc/fleet/fleet.conf /etc/fleet/fleet.conf.d/*.conf 2>/dev/null | sed -En "s/^\s*$1\s*=\s*//p" | tail -n 1
+}
+
 configured()
 {
-    cat /etc/fleet/fleet.conf /etc/fleet/fleet.conf.d/*.conf 2>/dev/null |
-        sed -En "s/^\s*$1\s*=\s*[\"']?([^\"' #;]*).*/\1/p" | tail -n 1
+    configured_line "$1" | sed -E "s/^[\"']?([^\"' #;]*).*/\1/"
 }
 
 step_survey()
@@ -238,6 +314,8 @@ step_survey()
     fact systems sed -En 's/"//g; s/^ID(_LIKE)?=//p' /etc/os-release
     fact missing missing_packages podman
     fact configured configured public_ip
+    fact outer configured default_outer_ipv4
+    [[ ! $(configured_line metadata) =~ (^|[,\"\' ])outer_ipv4\ *= ]] || echo own_outer=yes
     fact default addresses_of -4 address show dev "$(interface_of show default)"
     fact addresses addresses_of address show
     fact routes sh -c 'ip -o -4 route show table all | grep -oP "^([a-z]+ )?\K[0-9./]+"'
@@ -252,6 +330,7 @@ step_survey()
         echo "firewall=$firewall"
         fact rules "list_$firewall"
         fact own_rules cat $own_rules
+        [ "$firewall" != iptables ] || [ -n "$(saved_iptables)" ] || echo forgets_rules=yes
     fi
     fact status api /fleet/v1/status
     is_ready && members=$(api /fleet/v1/members) || return 0
@@ -299,6 +378,15 @@ apt_has_quadlet()
     return 1
 }
 
+# If dnf cannot read its lists, the installation fails, and says why.
+dnf_has_podman()
+{
+    dnf --quiet --assumeyes makecache >/dev/null 2>&1 || return 0
+    ! dnf --quiet --assumeyes list podman >/dev/null 2>&1 || return 0
+    echo "the distribution has no Podman, so it is not installed, and this host runs no containers" >&2
+    return 1
+}
+
 install_packages()
 {
     if has apt-get; then
@@ -342,6 +430,8 @@ step_packages()
         [ -z "$(dpkg --audit; ls /var/lib/dpkg/updates)" ] || within $lock_s dpkg_is_free || true
         [ ${#missing[@]} = 0 ] || within $lock_s update_lists || true
         [ "${missing[0]:-}" != podman ] || apt_has_quadlet || missing=("${missing[@]:1}")
+    elif has dnf; then
+        [ "${missing[0]:-}" != podman ] || dnf_has_podman || missing=("${missing[@]:1}")
     fi
     [ ${#missing[@]} != 0 ] || return 0
     quietly install_packages "${missing[@]}" ||
@@ -377,6 +467,17 @@ step_start()
         systemctl try-restart fleetd.service
     fi
     systemctl start fleetd.service
+}
+
+# outer ADDRESS: "" deletes it.
+step_outer()
+{
+    mkdir -p "${outer%/*}"
+    printf '# Written by fleetctl setup. To choose another address, add outer_ipv4=ADDRESS to the key metadata.\n%s\n' \
+        "default_outer_ipv4 = $1" >$outer
+    sync $outer "${outer%/*}"
+    [ "$(configured default_outer_ipv4)" = "$1" ] || fail "another file in ${outer%/*} sets default_outer_ipv4: remove that line"
+    systemctl reload fleetd.service
 }
 
 # Members of the group may use fleetd's socket.

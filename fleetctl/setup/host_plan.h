@@ -18,6 +18,7 @@ struct host_plan {
     struct package *package; /* To install; NULL: none. */
     const char *address;     /* Of a new host. */
     bool sets_address;       /* fleetd would choose another one. */
+    const char *outer;       /* To store for visitors. "": delete the stored one; NULL: no change. */
     bool starts;             /* It is a member whose fleetd does not run. */
     bool admits;             /* The user of the login joins the group "fleet". */
     bool configures;         /* It stores the settings of the new cluster. */

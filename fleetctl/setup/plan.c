@@ -10,6 +10,7 @@
 #include "units/addon.h"
 
 #define ID_PREFIX_MIN 8
+#define OUTER_SINCE   "3.3" /* The first version with default_outer_ipv4 in fleet.conf. */
 
 struct planner {
     const struct setup_input *input;
@@ -266,6 +267,38 @@ static void check_member(struct planner *p, const struct survey *host)
     plan_of(p, host)->configures = host->is_unconfigured;
 }
 
+static bool has_ipv4(const struct survey *host)
+{
+    for (size_t i = 0; i < host->addresses.count; i++)
+        if (strchr(host->addresses.items[i], ':') == NULL)
+            return true;
+    return false;
+}
+
+/* The service addresses and the containers of a new cluster have IPv4. A cluster with IPv6 that was formed by
+ * hand can grow. */
+static void check_address(struct planner *p, const struct survey *host, const char *peer)
+{
+    const char *address = plan_of(p, host)->address;
+    const bool needs_ipv4 = strchr(peer, ':') == NULL;
+
+    if (needs_ipv4 && host->addresses.count > 0 && !has_ipv4(host))
+        SAY(p, obstacles,
+            "%s has only IPv6, and setup needs IPv4 between the hosts: give it a public or private IPv4 "
+            "address",
+            host->destination);
+    else if (needs_ipv4 && address != NULL && strchr(address, ':') != NULL)
+        SAY(p, obstacles,
+            "%s would use %s, and setup needs IPv4 between the hosts: choose such a range with "
+            "--network=CIDR",
+            host->destination, address);
+    else if (address == NULL)
+        SAY(p, obstacles, "%s has no address %s", host->destination,
+            p->input->network.family != 0
+                ? "in the range of --network: add one, or choose another range"
+                : "with a default route for IPv4, or lacks iproute2: choose one with --network=CIDR");
+}
+
 static void check_new_host(struct planner *p, const struct survey *host)
 {
     _cleanup_(freep) char *peer = member_host(json_array_get(p->machines, 0));
@@ -276,11 +309,7 @@ static void check_new_host(struct planner *p, const struct survey *host)
     if (strlen(host->id) != 32)
         SAY(p, obstacles, "%s has no valid machine ID: run " NEW_ID, host->destination);
     addresses_choose(host, &p->input->network, peer, plan_of(p, host));
-    if (plan_of(p, host)->address == NULL)
-        SAY(p, obstacles, "%s has no address %s", host->destination,
-            p->input->network.family != 0
-                ? "in the range of --network: add one, or choose another range"
-                : "with a default route for IPv4, or lacks iproute2: choose one with --network=CIDR");
+    check_address(p, host, peer);
 }
 
 /* Without a leader, hosts can only be started, or form the first cluster. */
@@ -406,6 +435,28 @@ static void warn_of_entry_ports(struct planner *p, const struct survey *host)
                                ports, host->firewall, host->hostname));
 }
 
+/* An upgrade must not send the visitors of a working site elsewhere. So a member gets its first outer address
+ * only if it is named. */
+static void plan_outer(struct planner *p, const struct survey *host)
+{
+    struct host_plan *plan = plan_of(p, host);
+    const json_t *machine = ctl_api_find(p->machines, "machineID", host->id);
+    _cleanup_(freep) char *inner = host_is_new(plan) ? xstrdup(plan->address ?: "") : member_host(machine);
+    const char *version = plan->package != NULL ? plan->package->version : host->version, *outer;
+
+    if (!is_target(p, host) || *inner == '\0' || host->has_own_outer || strverscmp(version, OUTER_SINCE) < 0)
+        return;
+    outer = addresses_outer(host, inner, p->input->hosts, p->input->count);
+    if (streq(outer, host->outer))
+        return;
+    if (host->is_named || host_is_new(plan) || *host->outer != '\0')
+        plan->outer = outer;
+    else
+        SAY(p, warnings,
+            "the add-on dns would send visitors of %s to %s: to store %s for them, run fleetctl setup %s",
+            host->hostname, inner, outer, host->destination);
+}
+
 static void plan_firewalls(struct planner *p)
 {
     _cleanup_(strlist_done) struct strlist addresses = {0};
@@ -482,6 +533,10 @@ static void describe(struct planner *p, const struct survey *host)
                     p->input->name, plan->address);
     else if (plan->configures)
         strbuf_add(&text, "; store the new cluster's settings");
+    if (plan->outer != NULL && *plan->outer != '\0')
+        strbuf_addf(&text, "; send visitors to %s", plan->outer);
+    else if (plan->outer != NULL)
+        strbuf_addf(&text, "; no longer send visitors to %s", host->outer);
     if (host_is_new(plan))
         describe_addons(p, host, &text);
     if (text.size > 0)
@@ -522,6 +577,8 @@ void setup_plan_make(const struct setup_input *input, struct setup_plan *ret)
     HOST_FOREACH (host, p) {
         if (plan_of(p, host)->configures)
             plan_settings(p, host);
+        if (host_takes_part(plan_of(p, host)))
+            plan_outer(p, host);
         describe(p, host);
     }
 }

@@ -31,6 +31,9 @@ void survey_parse(struct survey *survey, const char *text)
     survey->build = fact(survey, "build");
     survey->outsider = fact(survey, "outsider");
     survey->firewall = fact(survey, "firewall");
+    survey->outer = fact(survey, "outer");
+    survey->has_own_outer = *fact(survey, "own_outer") != '\0';
+    survey->forgets_rules = *fact(survey, "forgets_rules") != '\0';
     strlist_add_split(&survey->defaults, fact(survey, "default"), ' ');
     strlist_add_split(&survey->addresses, fact(survey, "addresses"), ' ');
     strlist_add_split(&survey->routes, fact(survey, "routes"), ' ');
@@ -57,6 +60,7 @@ void survey_done(struct survey *survey)
     json_decref(survey->members);
     json_decref(survey->mirrors);
     *survey = (struct survey){.destination = survey->destination,
+                              .dialed = survey->dialed,
                               .is_named = survey->is_named,
                               .is_untrusted = survey->is_untrusted};
 }

@@ -9,8 +9,9 @@
 /* A text that the host has not reported is "". */
 struct survey {
     const char *destination;
-    bool is_named;     /* On the command line. The other hosts are remembered. */
-    bool is_untrusted; /* It is remembered as such, and not named. */
+    const char *dialed; /* See dialed.h. It may be NULL. */
+    bool is_named;      /* On the command line. The other hosts are remembered. */
+    bool is_untrusted;  /* It is remembered as such, and not named. */
     bool responds;
 
     const char *id, *hostname, *arch, *systemd;
@@ -20,7 +21,10 @@ struct survey {
     const char *format;     /* Of the installed fleet: "tarball", or words such as "an RPM". */
     const char *version, *build;
     const char *outsider;    /* The user of the login, if it cannot use fleetd's socket. */
-    const char *firewall;    /* "ufw" or "firewalld". */
+    const char *firewall;    /* "ufw", "firewalld" or "iptables". */
+    const char *outer;       /* default_outer_ipv4 of fleet.conf. */
+    bool has_own_outer;      /* The metadata in its fleet.conf has outer_ipv4. */
+    bool forgets_rules;      /* No known file keeps its firewall's rules for the next boot. */
     const char *cluster;     /* Its ID. */
     bool has_data;           /* Of a cluster. */
     bool is_unfinished;      /* An installation or upgrade has not ended. */
@@ -34,7 +38,7 @@ struct survey {
     struct strlist lines; /* Owns the texts. */
 };
 
-/* Replaces all but 'destination', 'is_named' and 'is_untrusted'. 'text' NULL: the host has not responded. */
+/* Replaces all but the first four members. 'text' NULL: the host has not responded. */
 void survey_parse(struct survey *survey, const char *text);
 void survey_done(struct survey *survey);
 

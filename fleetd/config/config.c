@@ -315,6 +315,16 @@ static int set_public_ip(struct config *config, void *slot, const char *text, st
     return 0;
 }
 
+static int set_ipv4(struct config *config, void *slot, const char *text, struct err *err)
+{
+    struct in_addr ip;
+
+    if (*text != '\0' && inet_pton(AF_INET, text, &ip) != 1)
+        return err_set(err, -EINVAL, "\"%s\" is not an IPv4 address", text);
+    replace(slot, text);
+    return 0;
+}
+
 static int set_directory(struct config *config, void *slot, const char *text, struct err *err)
 {
     size_t size = strlen(text);
@@ -634,6 +644,7 @@ static const struct key {
     {{"verbosity", "0", .live = true}, set_verbosity, get_verbosity, 0},
     {{"public_ip", "", .live = true}, set_public_ip, get_string, FIELD(public_ip)},
     {{"metadata", "", .live = true}, set_metadata, get_metadata, 0},
+    {{"default_outer_ipv4", "", .live = true}, set_ipv4, get_string, FIELD(default_outer_ipv4)},
     {{"token_limit", "100", .live = true}, set_token_limit, get_unsigned, FIELD(token_limit)},
     {{"disable_engine", "false", .live = true}, set_bool, get_bool, FIELD(disable_engine)},
     {{"drain_on_shutdown", "true", .live = true}, set_bool, get_bool, FIELD(drain_on_shutdown)},

@@ -39,6 +39,7 @@ struct config {
     char *public_ip;               /* An IP address; "": detect it (fleetd/machine/identity.h). */
     struct config_label *metadata; /* In the order of the file; each key once. */
     size_t metadata_count;
+    char *default_outer_ipv4; /* For the metadata outer_ipv4; "": none. */
     unsigned token_limit;     /* Page size of the API, 1 to 65535. */
     bool disable_engine;      /* This host never leads. */
     bool drain_on_shutdown;   /* Units move to others before this host is shut down. */

@@ -14,6 +14,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/state.h"
+#include "protocol/url_probe.h"
 #include "units/quadlet/quadlet.h"
 
 const Fleet__RegisterMachine *local_machine_registration(const struct local_machine *machine)
@@ -63,11 +64,12 @@ static void describe_metadata(struct local_machine *machine)
     const struct strlist *devices = &machine->device_labels;
 
     machine->registration.metadata =
-        xcalloc(config->metadata_count + 2 + devices->count / 2, sizeof(Fleet__Label *));
+        xcalloc(config->metadata_count + 3 + devices->count / 2, sizeof(Fleet__Label *));
     for (size_t i = 0; i < config->metadata_count; i++)
         add_label(&machine->registration, config->metadata[i].key, config->metadata[i].value);
     add_default_label(&machine->registration, QUADLET_MACHINE_KEY, machine->podman.text);
     add_default_label(&machine->registration, "arch", architecture_of_host());
+    add_default_label(&machine->registration, OUTER_IPV4_KEY, config->default_outer_ipv4);
     for (size_t i = 0; i + 1 < devices->count; i += 2)
         add_default_label(&machine->registration, devices->items[i], devices->items[i + 1]);
 }

@@ -34,6 +34,8 @@
 #define BOTH            VOTER(1, "ready") "," VOTER(2, "ready")
 #define DATA            "mirrors=[{'unit':'db','homeID':'" ID(3) "'},{'unit':'other','homeID':'" ID(2) "'}]\n"
 #define UFW             "firewall=ufw\nrules=80/tcp 443/tcp mesh podman-input podman-from podman-to"
+#define CURRENT         "version=3.3.0\n"
+#define TWO_NETWORKS(n) "default=192.0.2." #n "\naddresses=192.0.2." #n " 10.0.0." #n "\n"
 #define SILENT          ""
 
 static const struct row {
@@ -44,6 +46,7 @@ static const struct row {
     size_t untrusted;           /* The number of a host that is remembered as such. */
     const char *program, *port; /* Of an add-on. */
     const char *id, *replace, *network, *chosen_version, *service_network;
+    const char *dialed[4];
 } rows[] = {
     {.name = "new",
      {BARE(1), BARE(2)},
@@ -221,6 +224,90 @@ static const struct row {
      {UFW "\n" BARE(2), UFW "\n" ALONE},
      "allow 53/udp, 10.0.0.1 in|n1: allow 10.0.0.2 in",
      .port = "53/udp"},
+    {.name = "iptables",
+     {"firewall=iptables\n" BARE(1), BARE(2)},
+     "80/tcp, 443/tcp, mesh, podman-input, podman-from, podman-to, 10.0.0.2 in iptables|n2:"},
+    {.name = "iptables without a file",
+     {"firewall=iptables\nforgets_rules=yes\n" BARE(1)},
+     "next boot loses|in iptables"},
+    {.name = "only IPv6", {"default=\naddresses=2001:db8::1\n" BARE(1)}, "h1 has only IPv6"},
+    {.name = "only IPv6, with its range",
+     {"default=\naddresses=2001:db8::1\n" BARE(1)},
+     "h1 has only IPv6",
+     .network = "2001:db8::/64"},
+    {.name = "a range of IPv6",
+     {"addresses=10.0.0.1 2001:db8::1\n" BARE(1)},
+     "h1 would use 2001:db8::1",
+     .network = "2001:db8::/64"},
+    {.name = "a cluster with IPv6 grows",
+     {"members={'voters':5,'members':[{'machineID':'" ID(1) "','address':'[2001:db8::1]:7390'}]}\n" MEMBER(1),
+      "default=\naddresses=2001:db8::2\n" BARE(2)},
+     "as 2001:db8::2",
+     .network = "2001:db8::/64"},
+    {.name = "one public address",
+     {TWO_NETWORKS(1) BARE(1)},
+     "as 192.0.2.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"192.0.2.1"}},
+    {.name = "one private address",
+     {BARE(1)},
+     "as 10.0.0.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"10.0.0.1"}},
+    {.name = "a private network",
+     {TWO_NETWORKS(1) BARE(1), TWO_NETWORKS(2) BARE(2), TWO_NETWORKS(3) BARE(3)},
+     "as 10.0.0.1; send visitors to 192.0.2.1.|visitors to 192.0.2.2.|visitors to 192.0.2.3.",
+     .chosen_version = "3.3.0",
+     .network = "10.0.0.0/24",
+     .dialed = {"192.0.2.1", "10.0.0.2", "203.0.113.3"}},
+    {.name = "a public address beside the default route",
+     {"addresses=10.0.0.1 192.0.2.1\n" BARE(1)},
+     "visitors to 192.0.2.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"192.0.2.1"}},
+    {.name = "NAT",
+     {BARE(1), BARE(2), BARE(3)},
+     "visitors to 203.0.113.1.|as 10.0.0.2.|as 10.0.0.3.",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1", "", "127.0.0.1"}},
+    {.name = "forwarded ports of ssh",
+     {BARE(1), BARE(2)},
+     "as 10.0.0.1.|as 10.0.0.2.",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1", "203.0.113.1"}},
+    {.name = "a VPN",
+     {"addresses=10.0.0.1 100.64.0.1\n" BARE(1)},
+     "as 10.0.0.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"100.64.0.1"}},
+    {.name = "the user's outer address",
+     {"own_outer=yes\n" BARE(1)},
+     "as 10.0.0.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1"}},
+    {.name = "a version without an outer address", {BARE(1)}, "as 10.0.0.1.", .dialed = {"203.0.113.1"}},
+    {.name = "a named member",
+     {CURRENT ALONE},
+     "n1: send visitors to 203.0.113.1.",
+     .dialed = {"203.0.113.1"}},
+    {.name = "an upgrade keeps the visitors",
+     {CURRENT ALONE},
+     "to store 203.0.113.1 for them, run fleetctl setup h1",
+     .id = "A",
+     .dialed = {"203.0.113.1"}},
+    {.name = "a stored outer address", {CURRENT "outer=203.0.113.1\n" ALONE}, "", .dialed = {"203.0.113.1"}},
+    {.name = "a stored outer address, seen from within",
+     {CURRENT "outer=203.0.113.1\n" ALONE},
+     "",
+     .dialed = {"10.0.0.1"}},
+    {.name = "a new outer address",
+     {CURRENT "outer=203.0.113.1\n" ALONE},
+     "visitors to 203.0.113.9.",
+     .id = "A",
+     .dialed = {"203.0.113.9"}},
+    {.name = "a lost outer address",
+     {CURRENT "outer=10.5.0.1\n" ALONE},
+     "no longer send visitors to 10.5.0.1."},
 };
 
 static void parse(struct survey *survey, const char *text)
@@ -279,6 +366,7 @@ static void test_plans(void **state)
         for (; input.count < ARRAY_SIZE(hosts) && row->hosts[input.count] != NULL; input.count++) {
             hosts[input.count].is_named = (row->id == NULL && row->named == 0) || input.count < row->named;
             hosts[input.count].is_untrusted = input.count + 1 == row->untrusted;
+            hosts[input.count].dialed = row->dialed[input.count];
             parse(&hosts[input.count], row->hosts[input.count]);
         }
         setup_plan_make(&input, &plan);
