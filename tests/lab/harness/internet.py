@@ -15,6 +15,7 @@ RESOLVER = "10.77.0.54"
 UNBOUND = f"""server:
     interface: {RESOLVER}
     access-control: 10.77.0.0/24 allow
+    access-control: 203.0.113.0/24 allow
     root-hints: /etc/lab-root/hints
     module-config: iterator
     username: ""
