@@ -54,41 +54,41 @@ static bool is_public(const char *address)
 }
 
 /* A router that forwards a port of ssh to each of several hosts is none of them. */
-static const char *dialed_alone(const struct survey *host, const struct survey *hosts, size_t count)
+static bool is_gateway(const struct survey *host, const struct survey *hosts, size_t count)
 {
-    if (host->dialed == NULL || !is_ipv4(host->dialed))
-        return "";
+    if (host->dialed.address[0] == '\0' || strlist_has(&host->addresses, host->dialed.address))
+        return false;
     for (size_t i = 0; i < count; i++)
-        if (streq(hosts[i].dialed ?: "", host->dialed) && !streq(hosts[i].id, host->id))
-            return "";
-    return host->dialed;
+        if (hosts[i].responds && streq(hosts[i].dialed.address, host->dialed.address) &&
+            !streq(hosts[i].id, host->id))
+            return true;
+    return false;
 }
 
-/* A public address of the host itself comes first. A dialed address that it lacks is that of a NAT. */
-static const char *find_outer(const struct survey *host, const char *dialed)
+/* The host's own addresses come first. A NAT of its own leaves the port of ssh as it is. */
+static const char *find_outer(const struct survey *host, bool has_gateway)
 {
-    const bool is_own = strlist_has(&host->addresses, dialed);
+    const char *dialed = is_public(host->dialed.address) ? host->dialed.address : "";
 
-    if (is_own && is_public(dialed))
+    if (strlist_has(&host->addresses, dialed))
         return dialed;
     for (size_t i = 0; i < host->defaults.count; i++)
         if (is_public(host->defaults.items[i]))
             return host->defaults.items[i];
-    if (!is_own && *dialed != '\0')
-        return dialed;
-    return host->defaults.count > 0 ? host->defaults.items[0] : "";
+    return !has_gateway && strlist_has(&host->tcp_ports, host->dialed.port) ? dialed : "";
 }
 
 const char *addresses_outer(const struct survey *host, const char *inner, const struct survey *hosts,
                             size_t count)
 {
-    const char *found = find_outer(host, dialed_alone(host, hosts, count));
+    const bool has_gateway = is_gateway(host, hosts, count);
+    const char *found = find_outer(host, has_gateway);
 
     if (is_public(inner))
         return "";
-    if (is_public(host->outer) && !is_public(found)) /* A login through a VPN or a jump host sees no NAT. */
-        return host->outer;
-    return is_ipv4(found) && !streq(found, inner) ? found : "";
+    if (*found != '\0' || (has_gateway && streq(host->outer, host->dialed.address)))
+        return found;
+    return is_public(host->outer) ? host->outer : ""; /* A login through a VPN or a jump host sees no NAT. */
 }
 
 static bool has_route_into(const struct survey *host, const struct network *network)

@@ -8,8 +8,8 @@
 void addresses_choose(const struct survey *host, const struct network *wanted, const char *peer,
                       struct host_plan *plan);
 
-/* The IPv4 address at which the world reaches a host, one of 'hosts', whose address within the cluster is
- * 'inner'. "": it is that address, or nothing better is known. */
+/* The public IPv4 address at which the world reaches a host, one of 'hosts', whose address within the cluster
+ * is 'inner'. "": it is that address, or nothing better is known. */
 const char *addresses_outer(const struct survey *host, const char *inner, const struct survey *hosts,
                             size_t count);
 

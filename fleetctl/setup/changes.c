@@ -81,7 +81,7 @@ static void report_start(struct setup *s, size_t host)
         PROGRESS(s, host, "started fleetd");
 }
 
-/* A new host has its address before it joins. A member gets it after its upgrade. */
+/* A new host has its address before it joins. A member gets it after an upgrade. */
 static bool request_new_outer(struct session *session, const struct survey *host,
                               const struct host_plan *plan)
 {

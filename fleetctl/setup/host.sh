@@ -302,6 +302,11 @@ configured()
     configured_line "$1" | sed -E "s/^[\"']?([^\"' #;]*).*/\1/"
 }
 
+overriding_outer_file()
+{
+    grep -ls '^\s*default_outer_ipv4\s*=' "${outer%/*}"/*.conf | awk -v own=$outer '$0 > own' | tail -n 1
+}
+
 step_survey()
 {
     local firewall data members
@@ -315,9 +320,11 @@ step_survey()
     fact missing missing_packages podman
     fact configured configured public_ip
     fact outer configured default_outer_ipv4
+    fact outer_file overriding_outer_file
     [[ ! $(configured_line metadata) =~ (^|[,\"\' ])outer_ipv4\ *= ]] || echo own_outer=yes
     fact default addresses_of -4 address show dev "$(interface_of show default)"
     fact addresses addresses_of address show
+    fact tcp_ports sh -c 'ss -Hltn | grep -oP "^(\S+ +){3}\S*:\K[0-9]+" | sort -u'
     fact routes sh -c 'ip -o -4 route show table all | grep -oP "^([a-z]+ )?\K[0-9./]+"'
     fact format installed_format
     fact version sh -c 'fleetctl version | cut -d " " -f 3'
@@ -335,6 +342,7 @@ step_survey()
     fact status api /fleet/v1/status
     is_ready && members=$(api /fleet/v1/members) || return 0
     fact members echo "$members"
+    fact machines fleetctl list-machines --output=json
     [[ $members != *'"lost"'* ]] || fact mirrors fleetctl list-mirrors --output=json
 }
 
@@ -476,7 +484,6 @@ step_outer()
     printf '# Written by fleetctl setup. To choose another address, add outer_ipv4=ADDRESS to the key metadata.\n%s\n' \
         "default_outer_ipv4 = $1" >$outer
     sync $outer "${outer%/*}"
-    [ "$(configured default_outer_ipv4)" = "$1" ] || fail "another file in ${outer%/*} sets default_outer_ipv4: remove that line"
     systemctl reload fleetd.service
 }
 

@@ -7,6 +7,7 @@
 #include "fleetctl/check_host/checks.h"
 #include "fleetctl/client/api.h"
 #include "fleetctl/setup/addresses.h"
+#include "protocol/url_probe.h"
 #include "units/addon.h"
 
 #define ID_PREFIX_MIN 8
@@ -435,26 +436,54 @@ static void warn_of_entry_ports(struct planner *p, const struct survey *host)
                                ports, host->firewall, host->hostname));
 }
 
+/* A member's outer_ipv4 may also come from the API or the environment. Then it is not the stored address. */
+static bool has_own_outer(const struct planner *p, const struct survey *host)
+{
+    const json_t *machines = p->contact != NULL && host->has_data ? p->contact->machines : NULL,
+                 *machine = ctl_api_find(machines, "machine", host->id);
+    const char *effective = ctl_api_text(json_object_get(machine, "metadata"), OUTER_IPV4_KEY);
+
+    if (machine == NULL)
+        return host->has_own_outer;
+    return !streq(effective, host->outer) || (*effective != '\0' && host->has_own_outer);
+}
+
+/* Any member counts, because the repetition of an interrupted upgrade finds some of them done. */
+static bool is_upgrade(const struct planner *p)
+{
+    HOST_FOREACH (host, p)
+        if (host->has_data && plan_of(p, host)->package != NULL)
+            return true;
+    return false;
+}
+
 /* An upgrade must not send the visitors of a working site elsewhere. So a member gets its first outer address
- * only if it is named. */
+ * only from a run that names it and upgrades nothing. A wrong address is deleted by every run. */
 static void plan_outer(struct planner *p, const struct survey *host)
 {
     struct host_plan *plan = plan_of(p, host);
     const json_t *machine = ctl_api_find(p->machines, "machineID", host->id);
     _cleanup_(freep) char *inner = host_is_new(plan) ? xstrdup(plan->address ?: "") : member_host(machine);
     const char *version = plan->package != NULL ? plan->package->version : host->version, *outer;
+    const bool is_first_of_member = !host_is_new(plan) && *host->outer == '\0';
 
-    if (!is_target(p, host) || *inner == '\0' || host->has_own_outer || strverscmp(version, OUTER_SINCE) < 0)
+    if (*inner == '\0' || has_own_outer(p, host) || strverscmp(version, OUTER_SINCE) < 0)
         return;
     outer = addresses_outer(host, inner, p->input->hosts, p->input->count);
-    if (streq(outer, host->outer))
+    if (streq(outer, host->outer) || (!is_target(p, host) && *outer != '\0'))
         return;
-    if (host->is_named || host_is_new(plan) || *host->outer != '\0')
-        plan->outer = outer;
-    else
+    if (is_first_of_member && (!host->is_named || is_upgrade(p)))
         SAY(p, warnings,
-            "the add-on dns would send visitors of %s to %s: to store %s for them, run fleetctl setup %s",
+            "the add-on dns would send visitors of %s to %s: to store %s for them, run fleetctl setup %s "
+            "afterwards",
             host->hostname, inner, outer, host->destination);
+    else if (*host->outer_file != '\0')
+        SAY(p, obstacles,
+            "%s on %s sets default_outer_ipv4: remove that line, and use the metadata outer_ipv4 for an "
+            "address of your own",
+            host->outer_file, host->hostname);
+    else
+        plan->outer = outer;
 }
 
 static void plan_firewalls(struct planner *p)

@@ -14,7 +14,7 @@
 struct setup {
     struct ctl *ctl;
     struct remembered cluster;
-    struct strlist destinations, dialed;
+    struct strlist destinations;
     struct sessions sessions;
     struct packages packages;
     struct survey *hosts;  /* The plan's input. */

@@ -33,7 +33,6 @@ static void setup_done(struct setup *s)
     free(s->latest);
     packages_done(&s->packages);
     strlist_done(&s->destinations);
-    strlist_done(&s->dialed);
     remembered_done(&s->cluster);
 }
 
@@ -66,8 +65,7 @@ static int gather_hosts(struct setup *s, const struct strlist *args, struct err 
         struct survey *host = &s->hosts[i];
 
         host->destination = s->destinations.items[i];
-        strlist_take(&s->dialed, dialed_address(&s->ctl->options, host->destination));
-        host->dialed = s->dialed.items[i];
+        host->dialed = dialed_find(&s->ctl->options, host->destination);
         host->is_named = strlist_has(args, host->destination);
         host->is_untrusted = !host->is_named && strlist_has(&s->cluster.untrusted, host->destination);
         s->latest[i] = *host;

@@ -32,15 +32,18 @@ void survey_parse(struct survey *survey, const char *text)
     survey->outsider = fact(survey, "outsider");
     survey->firewall = fact(survey, "firewall");
     survey->outer = fact(survey, "outer");
+    survey->outer_file = fact(survey, "outer_file");
     survey->has_own_outer = *fact(survey, "own_outer") != '\0';
     survey->forgets_rules = *fact(survey, "forgets_rules") != '\0';
     strlist_add_split(&survey->defaults, fact(survey, "default"), ' ');
     strlist_add_split(&survey->addresses, fact(survey, "addresses"), ' ');
+    strlist_add_split(&survey->tcp_ports, fact(survey, "tcp_ports"), ' ');
     strlist_add_split(&survey->routes, fact(survey, "routes"), ' ');
     strlist_add_split(&survey->rules, fact(survey, "rules"), ' ');
     strlist_add_split(&survey->own_rules, fact(survey, "own_rules"), ' ');
     survey->status = json_loads(fact(survey, "status"), 0, NULL);
     survey->members = json_loads(fact(survey, "members"), 0, NULL);
+    survey->machines = json_loads(fact(survey, "machines"), 0, NULL);
     survey->mirrors = json_loads(fact(survey, "mirrors"), 0, NULL);
     survey->cluster = ctl_api_text(survey->status, "cluster");
     survey->has_data = *fact(survey, "data") != '\0' || *survey->cluster != '\0';
@@ -52,12 +55,14 @@ void survey_done(struct survey *survey)
 {
     strlist_done(&survey->defaults);
     strlist_done(&survey->addresses);
+    strlist_done(&survey->tcp_ports);
     strlist_done(&survey->routes);
     strlist_done(&survey->rules);
     strlist_done(&survey->own_rules);
     strlist_done(&survey->lines);
     json_decref(survey->status);
     json_decref(survey->members);
+    json_decref(survey->machines);
     json_decref(survey->mirrors);
     *survey = (struct survey){.destination = survey->destination,
                               .dialed = survey->dialed,

@@ -5,13 +5,14 @@
 #include <jansson.h>
 
 #include "base/str.h"
+#include "fleetctl/setup/dialed.h"
 
 /* A text that the host has not reported is "". */
 struct survey {
     const char *destination;
-    const char *dialed; /* See dialed.h. It may be NULL. */
-    bool is_named;      /* On the command line. The other hosts are remembered. */
-    bool is_untrusted;  /* It is remembered as such, and not named. */
+    struct dialed dialed;
+    bool is_named;     /* On the command line. The other hosts are remembered. */
+    bool is_untrusted; /* It is remembered as such, and not named. */
     bool responds;
 
     const char *id, *hostname, *arch, *systemd;
@@ -20,20 +21,23 @@ struct survey {
     const char *configured; /* public_ip of fleet.conf. */
     const char *format;     /* Of the installed fleet: "tarball", or words such as "an RPM". */
     const char *version, *build;
-    const char *outsider;    /* The user of the login, if it cannot use fleetd's socket. */
-    const char *firewall;    /* "ufw", "firewalld" or "iptables". */
-    const char *outer;       /* default_outer_ipv4 of fleet.conf. */
-    bool has_own_outer;      /* The metadata in its fleet.conf has outer_ipv4. */
-    bool forgets_rules;      /* No known file keeps its firewall's rules for the next boot. */
-    const char *cluster;     /* Its ID. */
-    bool has_data;           /* Of a cluster. */
-    bool is_unfinished;      /* An installation or upgrade has not ended. */
-    bool is_unconfigured;    /* It has created a cluster, but not its settings. */
-    struct strlist defaults; /* The addresses of the default route's interface. */
+    const char *outsider;     /* The user of the login, if it cannot use fleetd's socket. */
+    const char *firewall;     /* "ufw", "firewalld" or "iptables". */
+    const char *outer;        /* default_outer_ipv4 of fleet.conf. */
+    const char *outer_file;   /* A drop-in that sets it, and overrides that of setup. */
+    bool has_own_outer;       /* The metadata in its fleet.conf has outer_ipv4. */
+    bool forgets_rules;       /* No known file keeps its firewall's rules for the next boot. */
+    const char *cluster;      /* Its ID. */
+    bool has_data;            /* Of a cluster. */
+    bool is_unfinished;       /* An installation or upgrade has not ended. */
+    bool is_unconfigured;     /* It has created a cluster, but not its settings. */
+    struct strlist defaults;  /* The addresses of the default route's interface. */
+    struct strlist tcp_ports; /* On which it listens. */
     struct strlist addresses, routes, rules, own_rules;
-    json_t *status;  /* GET /status; NULL: fleetd does not respond. */
-    json_t *members; /* GET /members; NULL: the host reaches no leader, or may not read it. */
-    json_t *mirrors; /* Of list-mirrors, if a machine is lost. */
+    json_t *status;   /* GET /status; NULL: fleetd does not respond. */
+    json_t *members;  /* GET /members; NULL: the host reaches no leader, or may not read it. */
+    json_t *machines; /* Of list-machines. */
+    json_t *mirrors;  /* Of list-mirrors, if a machine is lost. */
 
     struct strlist lines; /* Owns the texts. */
 };

@@ -16,9 +16,9 @@
 /* The first line with a key counts, so a row puts its differences before a macro. An apostrophe stands for a
  * quote. */
 #define ID(n) #n "0000000000000000000000000000000"
-#define BARE(n)                                                                                             \
-    "id=" ID(n) "\nhostname=n" #n "\narch=x86_64\nsystemd=257\ndefault=10.0.0." #n "\naddresses=10.0.0." #n \
-                "\n"
+#define BARE(n)                                                                                  \
+    "id=" ID(n) "\nhostname=n" #n "\ntcp_ports=22\narch=x86_64\nsystemd=257\ndefault=10.0.0." #n \
+                "\naddresses=10.0.0." #n "\n"
 #define INSTALLED  "format=tarball\nversion=3.2.0\nbuild=new\n"
 #define OLD        "version=3.1.0\nbuild=old\n"
 #define STOPPED(n) INSTALLED "data=yes\n" BARE(n)
@@ -30,13 +30,14 @@
 #define THIRD(state)                                                                     \
     "members={'voters':5,'members':[" VOTER(1, "ready") "," VOTER(2, "ready") "," VOTER( \
         3, state) "]}\n" MEMBER(1)
-#define SECOND(members) "members={'voters':5,'members':[" members "]}\n" MEMBER(2)
-#define BOTH            VOTER(1, "ready") "," VOTER(2, "ready")
-#define DATA            "mirrors=[{'unit':'db','homeID':'" ID(3) "'},{'unit':'other','homeID':'" ID(2) "'}]\n"
-#define UFW             "firewall=ufw\nrules=80/tcp 443/tcp mesh podman-input podman-from podman-to"
-#define CURRENT         "version=3.3.0\n"
-#define TWO_NETWORKS(n) "default=192.0.2." #n "\naddresses=192.0.2." #n " 10.0.0." #n "\n"
-#define SILENT          ""
+#define SECOND(members)    "members={'voters':5,'members':[" members "]}\n" MEMBER(2)
+#define BOTH               VOTER(1, "ready") "," VOTER(2, "ready")
+#define DATA               "mirrors=[{'unit':'db','homeID':'" ID(3) "'},{'unit':'other','homeID':'" ID(2) "'}]\n"
+#define UFW                "firewall=ufw\nrules=80/tcp 443/tcp mesh podman-input podman-from podman-to"
+#define CURRENT            "version=3.3.0\n"
+#define TWO_NETWORKS(n)    "default=192.0.2." #n "\naddresses=192.0.2." #n " 10.0.0." #n "\n"
+#define EFFECTIVE(address) "machines=[{'machine':'" ID(1) "','metadata':{'outer_ipv4':'" address "'}}]\n"
+#define SILENT             ""
 
 static const struct row {
     const char *name, *hosts[4];
@@ -305,6 +306,51 @@ static const struct row {
      "visitors to 203.0.113.9.",
      .id = "A",
      .dialed = {"203.0.113.9"}},
+    {.name = "an upgrade of a named member keeps the visitors",
+     {"build=old\n" ALONE},
+     "feature level rises|to store 203.0.113.1 for them|by 3.3.0.",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1"}},
+    {.name = "so does its repetition",
+     {CURRENT THIRD("ready"), "build=old\n" SECOND(BOTH "," VOTER(3, "ready"))},
+     "feature level rises|to store 203.0.113.1 for them|n2: replace",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1"}},
+    {.name = "a private default route, as Vagrant has",
+     {"default=10.0.2.15\naddresses=10.0.2.15 10.0.0.1\n" BARE(1)},
+     "as 10.0.0.1.",
+     .chosen_version = "3.3.0",
+     .network = "10.0.0.0/24"},
+    {.name = "a private NAT",
+     {BARE(1)},
+     "as 10.0.0.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"192.168.1.1"}},
+    {.name = "a gateway that changes the port of ssh",
+     {"tcp_ports=2222\n" BARE(1)},
+     "as 10.0.0.1.",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1"}},
+    {.name = "a second host behind the stored address",
+     {BARE(2), CURRENT "outer=203.0.113.1\n" ALONE},
+     "as 10.0.0.2.|n1: no longer send visitors to 203.0.113.1.",
+     .named = 1,
+     .id = "A",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1", "203.0.113.1"}},
+    {.name = "an outer address from the API",
+     {EFFECTIVE("192.0.2.7") CURRENT ALONE},
+     "",
+     .dialed = {"203.0.113.1"}},
+    {.name = "the stored address is in effect",
+     {EFFECTIVE("203.0.113.1") CURRENT "outer=203.0.113.1\n" ALONE},
+     "visitors to 203.0.113.9.",
+     .dialed = {"203.0.113.9"}},
+    {.name = "a later drop-in",
+     {"outer_file=50.conf\n" BARE(1)},
+     "50.conf on n1 sets default_outer_ipv4",
+     .chosen_version = "3.3.0",
+     .dialed = {"203.0.113.1"}},
     {.name = "a lost outer address",
      {CURRENT "outer=10.5.0.1\n" ALONE},
      "no longer send visitors to 10.5.0.1."},
@@ -366,7 +412,8 @@ static void test_plans(void **state)
         for (; input.count < ARRAY_SIZE(hosts) && row->hosts[input.count] != NULL; input.count++) {
             hosts[input.count].is_named = (row->id == NULL && row->named == 0) || input.count < row->named;
             hosts[input.count].is_untrusted = input.count + 1 == row->untrusted;
-            hosts[input.count].dialed = row->dialed[input.count];
+            hosts[input.count].dialed = (struct dialed){.port = "22"};
+            strcpy(hosts[input.count].dialed.address, row->dialed[input.count] ?: "");
             parse(&hosts[input.count], row->hosts[input.count]);
         }
         setup_plan_make(&input, &plan);
