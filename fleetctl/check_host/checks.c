@@ -460,7 +460,7 @@ static char *opening_command(const char *tool, const char *ports)
         return xasprintf("firewall-cmd --permanent --add-port=%s/tcp && firewall-cmd --reload (" GUIDE ")",
                          ports);
     if (streq(tool, "iptables"))
-        return xstrdup("run fleetctl setup, or iptables -I INPUT -s NETWORK -j ACCEPT (" GUIDE ")");
+        return xstrdup("iptables -I INPUT -s NETWORK -j ACCEPT (" GUIDE ")");
     return xasprintf("accept TCP %s from the other machines in the input chain (" GUIDE ")", ports);
 }
 

@@ -127,11 +127,25 @@ static bool takes_address(const struct survey *host, const char *address)
     return network_address_scope(address) == ADDRESS_HOST;
 }
 
+/* A member whose iptables has nothing from setup has its administrator's rules, which may admit the others
+ * only on some ports. A rule for a port does not count, because "apply --install" adds those, too. */
+static bool admits_members(const struct survey *host)
+{
+    for (size_t i = 0; i < host->own_rules.count; i++)
+        if (strchr(host->own_rules.items[i], '/') == NULL)
+            return true;
+    return !streq(host->firewall, "iptables");
+}
+
 void addresses_plan_rules(const struct survey *host, const struct strlist *members,
                           const struct strlist *ports, struct host_plan *plan, struct strlist *warnings)
 {
     _cleanup_(strlist_done) struct strlist wanted = {0}, withheld = {0};
 
+    if (host->refuses_ipv6 && host_is_new(plan))
+        strlist_take(warnings, xasprintf("ip6tables on %s refuses input, and setup does not change it: to "
+                                         "use IPv6, see docs/guide/network.md",
+                                         host->hostname));
     if (*host->firewall == '\0')
         return;
     strlist_add_split(&wanted, "80/tcp 443/tcp mesh", ' ');
@@ -145,7 +159,11 @@ void addresses_plan_rules(const struct survey *host, const struct strlist *membe
     for (size_t i = 0; i < wanted.count; i++) {
         if (strlist_has(&host->rules, wanted.items[i]))
             continue;
-        if (host_is_new(plan) || strlist_has(members, wanted.items[i]))
+        if (host_is_new(plan) && strlist_has(&host->strangers, wanted.items[i]))
+            strlist_take(warnings, xasprintf("%s stays closed in %s on %s, because another program listens "
+                                             "on it: to open it, see docs/guide/network.md",
+                                             wanted.items[i], host->firewall, host->hostname));
+        else if (host_is_new(plan) || (strlist_has(members, wanted.items[i]) && admits_members(host)))
             strlist_add(&plan->add_rules, wanted.items[i]);
         else if (!strlist_has(&host->own_rules, wanted.items[i]))
             strlist_add(&withheld, wanted.items[i]);

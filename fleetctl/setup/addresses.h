@@ -18,7 +18,6 @@ const char *addresses_for_services(const struct survey *hosts, size_t count);
 
 /* Sets the rules that the host's firewall lacks, and its own ones for former members. 'members' are
  * addresses, and 'ports' are those of add-ons. Only a new host gets rules for ports and interfaces: on a
- * member, they may be closed on purpose.
- */
+ * member, they may be closed on purpose. No rule exposes another program. */
 void addresses_plan_rules(const struct survey *host, const struct strlist *members,
                           const struct strlist *ports, struct host_plan *plan, struct strlist *warnings);

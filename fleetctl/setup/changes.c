@@ -139,7 +139,7 @@ static void report_revoke(struct setup *s, size_t host)
 static bool request_listeners(struct session *session, const struct survey *host,
                               const struct host_plan *plan)
 {
-    return REQUEST_IF(host_is_new(plan) && *host->firewall == '\0', session, "listeners");
+    return REQUEST_IF(host_is_new(plan), session, "listeners");
 }
 
 static void report_listeners(struct setup *s, size_t host)

@@ -72,10 +72,18 @@ is_ready()
 # The end of a rule of iptables without a condition.
 refuses_rest='(-m comment --comment ("[^"]*"|[^ ]+) )?-j (REJECT|DROP)'
 
-# Unlike "iptables -S", this creates no table.
+# As in fleet-docker: a container's ports stay closed unless they are published.
+to_containers='-m conntrack --ctstate RELATED,ESTABLISHED,DNAT'
+
+# filter_table iptables|ip6tables: unlike "iptables -S", this creates no table.
 filter_table()
 {
-    iptables-save 2>/dev/null | sed -n '/^\*filter/,/^COMMIT/p'
+    "$1-save" 2>/dev/null | sed -n '/^\*filter/,/^COMMIT/p'
+}
+
+refuses_input()
+{
+    filter_table "$1" | grep -E "^:INPUT DROP |^-A INPUT $refuses_rest" >/dev/null
 }
 
 active_firewall()
@@ -84,7 +92,7 @@ active_firewall()
         echo ufw
     elif systemctl --quiet is-active firewalld.service; then
         echo firewalld
-    elif filter_table | grep -E "^:INPUT DROP |^-A INPUT $refuses_rest" >/dev/null; then
+    elif refuses_input iptables; then
         echo iptables
     fi
 }
@@ -149,18 +157,20 @@ saved_iptables()
 # Prints the rules of a chain that packets can get to.
 reached_rules()
 {
-    filter_table | sed -En "/^-A $1 $refuses_rest/,\$d; /^-A $1 /p"
+    filter_table iptables | sed -En "/^-A $1 (-p (tcp|udp) )?$refuses_rest/,\$d; /^-A $1 /p"
 }
 
 list_iptables()
 {
     { reached_rules INPUT && reached_rules FORWARD; } | sed -En 's/ -m (state|conntrack) --(ct)?state NEW / /
         s/ -m comment --comment ("[^"]*"|[^ ]+)//; s/^-A (.*) -j (ACCEPT|DROP|REJECT).*/\1/
-        s/^INPUT -i podman\+$/podman-input/p; s/^FORWARD -i podman\+$/podman-from/p; s/^FORWARD -o podman\+$/podman-to/p
+        s/^INPUT -i podman\+$/podman-input/p; s/^FORWARD -i podman\+$/podman-from/p
+        s/^FORWARD -o podman\+( '"$to_containers"')?$/podman-to/p
         s/^INPUT -i fleet-mesh$/mesh/p; s,^INPUT -s ([0-9.]+)/32$,\1,p; s,^INPUT -p (tcp|udp) -m ... --dport ([0-9]+)$,\2/\1,p'
 }
 
 # save_iptables add|remove CHAIN RULE: changes one line. iptables-save would also store the rules of Podman and Docker.
+# The last line inserts the first rule, whatever the others are. If the file has been saved since, the rule has "-A", and maybe counters.
 save_iptables()
 {
     local file
@@ -169,23 +179,24 @@ save_iptables()
     [ -n "$file" ] || return 0
     file=$(realpath "$file")
     cp --attributes-only --preserve=all "$file" "$file.new"
-    awk -v adds="$([ "$1" != add ] || echo 1)" -v rule="-A $2 $3" -v end="^COMMIT|^(.[0-9:]+. )?-A $2 $refuses_rest" '
-        /^\*/ { is_filter = $0 == "*filter" }
-        is_filter && adds && $0 ~ end { print rule; adds = 0 }
-        !is_filter || $0 != rule' "$file" >"$file.new"
+    awk -v verb="$1" -v rule="$2 $3" '
+        /^\*/ { is_filter = $1 == "*filter" }
+        is_filter && verb == "add" && $1 == "COMMIT" { print "-I " rule }
+        { bare = $0; sub(/^(\[[0-9:]+\] )?-[AI] /, "", bare) }
+        !is_filter || bare != rule' "$file" >"$file.new"
     sync "$file.new"
     mv "$file.new" "$file"
 }
 
-# A new rule comes just before the one that refuses the rest, so the administrator's own rules come first.
+# A new rule comes first, because any other rule may refuse its packets.
 change_iptables()
 {
-    local chain=INPUT words
+    local chain=INPUT words file
 
     case $2 in
     podman-input) words=(-i podman+) ;;
     podman-from) chain=FORWARD words=(-i podman+) ;;
-    podman-to) chain=FORWARD words=(-o podman+) ;;
+    podman-to) chain=FORWARD && read -ra words <<<"-o podman+ $to_containers" ;;
     mesh) words=(-i fleet-mesh) ;;
     */*) words=(-p "${2#*/}" -m "${2#*/}" --dport "${2%/*}") ;;
     *) words=(-s "$2/32") ;;
@@ -193,9 +204,15 @@ change_iptables()
     words+=(-j ACCEPT)
     save_iptables "$1" $chain "${words[*]}"
     if [ "$1" = add ]; then
-        iptables --wait --insert $chain $(($(reached_rules $chain | wc -l) + 1)) "${words[@]}"
-    elif iptables --wait --check $chain "${words[@]}" 2>/dev/null; then
+        iptables --wait --insert $chain "${words[@]}"
+        return
+    fi
+    while iptables --wait --check $chain "${words[@]}" 2>/dev/null; do
         iptables --wait --delete $chain "${words[@]}"
+    done
+    file=$(saved_iptables)
+    if [ -n "$file" ] && grep -v '^\s*#' "$file" | grep -wF "$2" >/dev/null; then
+        echo "$file has another rule for the former member $2: delete it if it admits that host" >&2
     fi
 }
 
@@ -220,16 +237,32 @@ step_firewall()
     done
 }
 
-# has_stranger PORT/PROTOCOL: whether a program that is no unit of fleet listens there, other than on loopback.
-has_stranger()
+# The addresses at which a socket gets visitors, as ss prints them: the wildcards, those of the default route's interface, and
+# public ones.
+visited_addresses()
 {
-    local pid unit
+    local interface
 
-    for pid in $(ss -Hlnp "--${1#*/}" "sport = :${1%/*}" | grep -Ev '^(\S+ +){3}(127\.|\[::1\])' | grep -Po 'pid=\K[0-9]+'); do
-        unit=$(grep -Pom1 '^0::.*?/\K[^/]+\.service' "/proc/$pid/cgroup") || return 0
-        [ -e "/run/systemd/system/$unit" ] || return 0
-    done
-    return 1
+    interface=$(interface_of show default)
+    printf '%s\n' {'*',0.0.0.0,::}{,"%$interface"}
+    addresses_of address show dev "$interface" 2>/dev/null
+    addresses_of address show | grep -Ev '^(10|172\.(1[6-9]|2[0-9]|3[01])|192\.168|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7]))\.|^f[cd]'
+}
+
+# Prints each PORT/PROTOCOL at which visitors would reach a program that is no unit of fleet.
+strangers()
+{
+    local visited protocol address users pid unit
+
+    visited=$(visited_addresses || true)
+    ss -Hltunp | tr -d '[]' | while read -r protocol _ _ _ address _ users; do
+        address=${address#::ffff:}
+        grep -qxF -- "${address%:*}" <<<"$visited" || continue
+        while read -r pid; do
+            unit=$(grep -Pom1 '^0::.*?/\K[^/]+\.service' "/proc/$pid/cgroup") && [ -e "/run/systemd/system/$unit" ] ||
+                echo "${address##*:}/$protocol"
+        done < <(grep -Po 'pid=\K[0-9]+' <<<"$users")
+    done | sort -u
 }
 
 # open PREFIX PORT/PROTOCOL...: a port stays as it is if it has a rule, if the administrator has deleted that of this script, or if
@@ -243,7 +276,7 @@ step_open()
     known=$("list_$firewall"; cat $own_rules 2>/dev/null || true)
     for port in "${@:2}"; do
         ! grep -qwF "$port" <<<"$known" || continue
-        if has_stranger "$port"; then
+        if strangers | grep -xF "$port" >/dev/null; then
             echo "$1left $port closed in $firewall, because another program listens on it"
             continue
         fi
@@ -337,8 +370,10 @@ step_survey()
         echo "firewall=$firewall"
         fact rules "list_$firewall"
         fact own_rules cat $own_rules
+        fact strangers strangers
         [ "$firewall" != iptables ] || [ -n "$(saved_iptables)" ] || echo forgets_rules=yes
     fi
+    [ "${firewall:-iptables}" != iptables ] || ! refuses_input ip6tables || echo refuses_ipv6=yes
     fact status api /fleet/v1/status
     is_ready && members=$(api /fleet/v1/members) || return 0
     fact members echo "$members"

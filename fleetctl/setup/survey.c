@@ -35,6 +35,8 @@ void survey_parse(struct survey *survey, const char *text)
     survey->outer_file = fact(survey, "outer_file");
     survey->has_own_outer = *fact(survey, "own_outer") != '\0';
     survey->forgets_rules = *fact(survey, "forgets_rules") != '\0';
+    survey->refuses_ipv6 = *fact(survey, "refuses_ipv6") != '\0';
+    strlist_add_split(&survey->strangers, fact(survey, "strangers"), ' ');
     strlist_add_split(&survey->defaults, fact(survey, "default"), ' ');
     strlist_add_split(&survey->addresses, fact(survey, "addresses"), ' ');
     strlist_add_split(&survey->tcp_ports, fact(survey, "tcp_ports"), ' ');
@@ -53,6 +55,7 @@ void survey_parse(struct survey *survey, const char *text)
 
 void survey_done(struct survey *survey)
 {
+    strlist_done(&survey->strangers);
     strlist_done(&survey->defaults);
     strlist_done(&survey->addresses);
     strlist_done(&survey->tcp_ports);

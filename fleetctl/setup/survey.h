@@ -27,12 +27,15 @@ struct survey {
     const char *outer_file;   /* A drop-in that sets it, and overrides that of setup. */
     bool has_own_outer;       /* The metadata in its fleet.conf has outer_ipv4. */
     bool forgets_rules;       /* No known file keeps its firewall's rules for the next boot. */
+    bool refuses_ipv6;        /* By rules of ip6tables that neither ufw nor firewalld has made. */
     const char *cluster;      /* Its ID. */
     bool has_data;            /* Of a cluster. */
     bool is_unfinished;       /* An installation or upgrade has not ended. */
     bool is_unconfigured;     /* It has created a cluster, but not its settings. */
     struct strlist defaults;  /* The addresses of the default route's interface. */
     struct strlist tcp_ports; /* On which it listens. */
+    struct strlist
+        strangers; /* With a firewall: ports such as "80/tcp" on which other programs would get visitors. */
     struct strlist addresses, routes, rules, own_rules;
     json_t *status;   /* GET /status; NULL: fleetd does not respond. */
     json_t *members;  /* GET /members; NULL: the host reaches no leader, or may not read it. */

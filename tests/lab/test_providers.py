@@ -126,12 +126,14 @@ def test_iptables_rules_that_reject_the_rest(lab: Lab) -> None:
     user = User(lab, provider)
     assert "podman-to, 10.0.0.2, 10.0.0.3 in iptables" in user.set_up()
     said = user.follow("--now mesh") + user.start_proxies() + user.follow("--now dns") + user.release(1)
-    assert CLOSED not in said and "allowed 53/udp in iptables" in said, said
+    # The lab's own name server has UDP port 53, but at an address that no visitor reaches.
+    assert CLOSED not in said and said.count("allowed 53/udp in iptables") == 3, said
     user.visit()
     assert "need no change" in laptop(lab, "fleetctl setup")
     checks = {check["name"]: check["state"] for check in json.loads(lab.node1.run(["fleetctl", "check-host", "-ojson"],
                                                                                  timeout=120).stdout)["checks"]}
-    assert checks["forwarding"] == checks["dynamic-ports"] == checks["names"] == "ok", checks
+    assert checks["dynamic-ports"] == checks["names"] == "ok", checks
+    assert checks["forwarding"] in ("ok", "unchecked"), checks  # nft cannot show the states of iptables' match conntrack.
 
     lab.node3.run(["fleetctl", "leave", "--force"], timeout=180)
     assert "remove 10.0.0.3 from iptables" in laptop(lab, "fleetctl setup")
@@ -140,6 +142,35 @@ def test_iptables_rules_that_reject_the_rest(lab: Lab) -> None:
     assert lab.node1.run(["iptables", "-S"]).stdout == loaded and "10.0.0.2" in loaded and "10.0.0.3" not in loaded, loaded
     assert [line for line in lab.node1.read(RULES_FILE).splitlines() if line in IPTABLES.splitlines()] == IPTABLES.splitlines()
     assert lab.node1.run(["stat", "-c%a", RULES_FILE]).stdout == "640\n"
+
+
+@lab_test(tier="long", hosts=1, deadline_s=120)
+def test_rules_of_iptables_that_were_written_by_hand(lab: Lab) -> None:
+    host, member = lab.node1, "-A INPUT -s 10.77.0.9/32 -j ACCEPT"
+
+    def step(*words: str) -> str:
+        return host.run(["/root/host.sh", *words]).stdout
+
+    def first_rule_after_a_boot() -> str:
+        loaded = host.run(["iptables", "-S", "INPUT"]).stdout
+        host.run(["iptables-restore", RULES_FILE])
+        assert host.run(["iptables", "-S", "INPUT"]).stdout == loaded
+        return loaded.splitlines()[1]
+
+    host.install(TOP / "fleetctl/setup/host.sh", "/root/host.sh")
+    host.write(RULES_FILE, "*filter\n:INPUT DROP [0:0]\n--append INPUT --protocol tcp --jump REJECT\nCOMMIT\n")
+    host.run(["iptables-restore", RULES_FILE])
+    step("firewall", "iptables", "add", "podman-to", "10.77.0.9")
+    assert first_rule_after_a_boot() == member and "\nrules=10.77.0.9 podman-to\n" in step("survey")
+    host.write(RULES_FILE, host.run(["iptables-save", "-c"]).stdout)
+    step("firewall", "iptables", "remove", "10.77.0.9")
+    assert "REJECT" in first_rule_after_a_boot()
+
+    host.run(["ip", "address", "add", "10.88.0.1/32", "dev", "lo"])
+    for address in ("0.0.0.0:81", f"{host.ip}:82", "10.88.0.1:83"):
+        host.run(["systemd-run", f"--socket-property=ListenStream={address}", "true"])
+    said = step("open", "", "81/tcp", "82/tcp", "83/tcp")
+    assert re.findall(r"(left|allowed) (\d+)", said) == [("left", "81"), ("left", "82"), ("allowed", "83")], said
 
 
 @lab_test(tier="long", hosts=1, deadline_s=120)
