@@ -246,6 +246,7 @@ paths:
                     hash: {type: string, description: Of the newest file of the unit that publishes the URL. A releaser gets only its own.}
                     changed: {type: boolean, description: That unit is one of the changed ones.}
                     unaffected: {type: boolean, description: Only "unchanged" names that unit.}
+                    hasServed: {type: boolean, description: The URL has served at some time.}
                     stopped: {type: boolean, description: That unit is not to run.}
                     startTimeoutMs: {type: integer, description: How long the URL may take to serve after the change.}
                     startUnlimited: {type: boolean, description: The unit's start has no timeout.}
@@ -293,7 +294,9 @@ paths:
                   properties:
                     hostname: {type: string}
                     address: {type: string, description: "Its metadata outer_ipv4, or else its IP address within the cluster."}
-                description: Up to 16 machines whose proxy runs on port 80 or 443, for a client that tries them from outside. Since 3.3.0.
+                description: >-
+                  Up to 16 machines whose proxy runs on port 80 or 443, for a client that tries them from outside. A releaser gets none.
+                  Since 3.3.0.
               lostProxies:
                 type: string
                 description: If the unit has PublishPassword= or PublishAllow=, the lost machines whose proxies may lack these rules.

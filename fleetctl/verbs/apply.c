@@ -179,12 +179,19 @@ static int follow(struct ctl *ctl, const struct apply_request *request)
 
     goals_init(&goals, ctl, ROLLOUT_KIND_UPDATE);
     goals.urls_must_serve = request->source->type->is_strict;
+    goals.opens_ports = ctl->options.install;
     goals.places = (struct unit_places){.find = find_place, .data = request->source};
     code = apply_outcome_sort(&goals, files, replies);
     apply_outcome_add_file_goals(&goals, files, replies);
     if (!ctl->options.no_block)
         code = rollout_worse_status(code, report_removed(ctl, files, replies, &goals.units[GOAL_STARTED]));
-    return goals_wait(&goals, code);
+    code = goals_wait(&goals, code);
+    if (code != CTL_EXIT_DONE || !goals.opens_ports)
+        return code;
+    code = addon_open_ports(ctl, files);
+    if (code == CTL_EXIT_DONE)
+        outside_look(&goals.outside);
+    return code;
 }
 
 static int print_plan(struct apply *apply)
@@ -208,8 +215,6 @@ static int stage_wait(struct apply *apply)
     if (ctl->options.dry_run)
         return print_plan(apply);
     code = follow(ctl, &apply->request);
-    if (code == CTL_EXIT_DONE && ctl->options.install)
-        code = addon_open_ports(ctl, &apply->request.files);
     if (code == CTL_EXIT_DONE)
         source->type->tidy(source);
     return code;

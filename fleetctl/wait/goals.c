@@ -10,7 +10,6 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/wait.h"
 
@@ -43,6 +42,7 @@ void goals_done(struct goals *goals)
     if (goals->ctl != NULL)
         board_done(&goals->board);
     summaries_done(&goals->summaries);
+    outside_done(&goals->outside);
 }
 
 void goals_add(struct goals *goals, enum goal_kind kind, const char *unit)
@@ -72,6 +72,7 @@ static int wait_for_urls(struct goals *goals)
         /* No rollback brings a destroyed unit back. */
         .undoable = has_destroyed ? &(struct strlist){0} : &goals->updated,
         .must_serve = goals->urls_must_serve,
+        .outside = &goals->outside,
     };
 
     board_end(&goals->board);
@@ -85,13 +86,12 @@ static int wait_for_urls(struct goals *goals)
 }
 
 /* New proxies publish the URLs that were applied before them. An error only costs the warning. */
-static void look_at_proxies(struct goals *goals, const char *proxy)
+static void note_proxies(struct goals *goals, const char *proxy)
 {
     _cleanup_(json_decrefp) json_t *routes = NULL;
 
-    board_end(&goals->board);
     if (ctl_api_get(goals->ctl->api, "urls", proxy, &routes, NULL) == 0)
-        outside_look(json_object_get(routes, "entryHosts"), &(struct strlist){0});
+        outside_add(&goals->outside, routes, NULL);
 }
 
 static int wait_for_kind(struct goals *goals, enum goal_kind kind)
@@ -121,7 +121,7 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     case GOAL_PREPARED: return wait_until_prepared(ctl, units);
     case GOAL_PROBED: unit_warnings_print(ctl, units, &goals->places); return CTL_EXIT_DONE;
     case GOAL_MIRRORED: return mirrors_wait_for_copies(ctl, units);
-    case GOAL_ENTRY: look_at_proxies(goals, units->items[0]); return CTL_EXIT_DONE;
+    case GOAL_ENTRY: note_proxies(goals, units->items[0]); return CTL_EXIT_DONE;
     default: return wait_for_urls(goals);
     }
 }
@@ -168,6 +168,8 @@ int goals_wait(struct goals *goals, int code)
         if ((goals->units[kind].count > 0 || kind == GOAL_PUBLISHED) && code <= (int)kinds[kind].worst)
             code = rollout_worse_status(code, wait_for_kind(goals, kind));
     board_end(TAKE_PTR(goals->ctl->board));
+    if (!goals->opens_ports && code != CTL_EXIT_INTERRUPTED)
+        outside_look(&goals->outside);
     if (no_block || code != CTL_EXIT_DONE)
         name_predecessors(goals);
     if (!no_block)

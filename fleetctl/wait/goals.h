@@ -5,6 +5,7 @@
 
 #include "fleetctl/releases/summary.h"
 #include "fleetctl/wait/board.h"
+#include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/unit_warnings.h"
 
@@ -34,6 +35,8 @@ struct goals {
     struct board board;
     struct release_summaries summaries; /* The applications that the command ends with. */
     bool urls_must_serve;               /* A URL that has never served is a failure, too. */
+    struct outside outside;
+    bool opens_ports; /* The command does so after the wait, and then calls outside_look() itself. */
 };
 
 /* Begins the command's --deadline. */

@@ -126,18 +126,39 @@ static void try_all(struct outside_attempt *attempts, size_t count)
     }
 }
 
-void outside_look(const json_t *entry_hosts, const struct strlist *urls)
+void outside_done(struct outside *outside)
 {
+    json_decref(outside->entry_hosts);
+    strlist_done(&outside->urls);
+}
+
+void outside_add(struct outside *outside, const json_t *routes, const char *url)
+{
+    json_decref(outside->entry_hosts);
+    outside->entry_hosts = json_incref(json_object_get(routes, "entryHosts"));
+    if (url != NULL)
+        strlist_add(&outside->urls, url);
+}
+
+void outside_look(const struct outside *outside)
+{
+    const struct strlist *urls = &outside->urls;
     struct outside_attempt attempts[ATTEMPTS_MAX];
     unsigned ports[OUTSIDE_PORTS_MAX];
     const size_t port_count = outside_ports(urls, ports);
     _cleanup_(freep) char *warning = NULL;
     size_t count = 0;
 
-    JSON_FOREACH (host, entry_hosts)
+    JSON_FOREACH (host, outside->entry_hosts) {
+        const char *address = ctl_api_text(host, "address");
+
+        /* The cluster must not direct this computer to its own services, or to those of its link. */
+        if (network_address_scope(address) != ADDRESS_HOST)
+            continue;
         for (size_t i = 0; i < port_count && count < ATTEMPTS_MAX; i++)
-            attempts[count++] = (struct outside_attempt){ctl_api_text(host, "hostname"),
-                                                         ctl_api_text(host, "address"), ports[i], 0};
+            attempts[count++] =
+                (struct outside_attempt){ctl_api_text(host, "hostname"), address, ports[i], 0};
+    }
     fflush(stdout);
     try_all(attempts, count);
     warning = outside_describe(attempts, count, urls);

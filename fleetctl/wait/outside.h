@@ -7,9 +7,19 @@
 
 #include "base/str.h"
 
-/* 'entry_hosts' is that member of a response to GET /urls/NAME, or NULL. Without 'urls', it tries the ports
- * of HTTP and HTTPS. All attempts share a few seconds. */
-void outside_look(const json_t *entry_hosts, const struct strlist *urls);
+/* What a command has made public. */
+struct outside {
+    json_t *entry_hosts; /* NULL: nothing. */
+    struct strlist urls; /* Without any, the ports of HTTP and HTTPS are tried. */
+};
+
+void outside_done(struct outside *outside);
+
+/* 'routes' is a response to GET /urls/NAME. 'url' is NULL for new proxies. */
+void outside_add(struct outside *outside, const json_t *routes, const char *url);
+
+/* All attempts share a few seconds. */
+void outside_look(const struct outside *outside);
 
 /* The following functions are pure. */
 

@@ -12,7 +12,6 @@
 #include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/url_probe.h"
@@ -448,27 +447,14 @@ static int report(const struct url_comparison *c, const struct compared_url *url
 /* A URL whose first release has failed is still new when another one repairs it. */
 static bool is_first_published(const struct url_comparison *c, const struct compared_url *url)
 {
-    const enum url_response before = url_probe_response(json_object_get(c->ctl->urls_before, url->url));
+    const json_t *probe = json_object_get(c->ctl->urls_before, url->url);
+    const enum url_response before = url_probe_response(probe);
 
     if (url->unit == NULL || !url_response_is_served(url_probe_response(url->probe)))
         return false;
     if (c->ctl->urls_before == NULL || c->changed->count == 0 || expectation(url) != NULL)
         return false;
-    return before == URL_NOT_ASKED || before == URL_FAILS;
-}
-
-static void look_from_outside(const struct url_comparison *c)
-{
-    _cleanup_(strlist_done) struct strlist urls = {0};
-    const json_t *entry_hosts = NULL;
-
-    for (size_t i = 0; i < c->count; i++)
-        if (is_first_published(c, &c->urls[i])) {
-            strlist_add(&urls, c->urls[i].url);
-            entry_hosts = json_object_get(c->urls[i].routes, "entryHosts");
-        }
-    if (urls.count > 0)
-        outside_look(entry_hosts, &urls);
+    return !ctl_api_flag(probe, "hasServed") && (before == URL_NOT_ASKED || before == URL_FAILS);
 }
 
 int url_comparison_run(struct url_comparison *comparison)
@@ -490,7 +476,9 @@ int url_comparison_run(struct url_comparison *comparison)
     for (size_t i = 0; i < comparison->count; i++)
         if (comparison->urls[i].probe != NULL)
             code = rollout_worse_status(code, report(comparison, &comparison->urls[i]));
-    look_from_outside(comparison);
+    for (size_t i = 0; i < comparison->count; i++)
+        if (is_first_published(comparison, &comparison->urls[i]))
+            outside_add(comparison->outside, comparison->urls[i].routes, comparison->urls[i].url);
     return code;
 }
 

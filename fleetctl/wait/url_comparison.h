@@ -3,17 +3,19 @@
  * verdict (url_verdict.h). All URLs are requested side by side, and so share their time. */
 #pragma once
 
+#include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/rollout.h"
 
 struct compared_url;
 
-/* The caller sets the first five members. */
+/* The caller sets the first six members. */
 struct url_comparison {
     struct ctl *ctl;
     enum rollout_kind kind;
     const struct strlist *changed;  /* The units that the command has restarted, started or destroyed. */
     const struct strlist *undoable; /* Those with an earlier revision. Empty: a rollback would not undo it. */
     bool must_serve;                /* Each added URL that does not respond is a failure. */
+    struct outside *outside;        /* Gets the added URLs that serve for the first time. */
     struct compared_url *urls;
     size_t count, capacity;
     json_t *rollback_arguments; /* Of the last response to POST /urls. */

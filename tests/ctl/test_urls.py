@@ -4,9 +4,12 @@
 from __future__ import annotations
 
 import json
+import re
+import select
 import socket
+import subprocess
 
-from bench import Bench
+from bench import Bench, Skip
 from fake_fleetd import Json
 from test_rollouts import SERVICE, applies, rollout
 
@@ -141,22 +144,34 @@ def test_a_rollback_to_a_missing_page_says_so(b: Bench) -> None:
         assert (f"WARNING: {SHOP} responds with 404 after this rollback" in err) == warns, err
 
 
+def publish_at(b: Bench, entry: socket.socket, *before: Json) -> str:
+    """Applies a TCP port whose entry host is that socket. 'before' changes the probe from before the command. Returns the warnings."""
+    address, port = entry.getsockname()
+    url = f"tcp://shop.test:{port}"
+    served = {**PAGE, "url": url, "changed": True}
+    command = changes(b)
+    b.file("api.service", f"{SERVICE}[X-Fleet]\nAnnounce=80\nPublish={SHOP}\n")  # The leader names the URLs.
+    b.fake.on("GET", "/urls/api.service", json={"urls": [{"url": url, "state": "active"}], "expected": [],
+                                                "entryHosts": [{"hostname": "edge", "address": address}]})
+    respond(b, [{**served, **probe} for probe in before], [served])
+    return b.expect(command, 0, [f"Published {url}"], None)[2]
+
+
 def test_only_a_new_url_is_tried_from_outside(b: Bench) -> None:
+    listed = subprocess.getoutput("ip -o -4 address show scope global up")
+    own = re.search(r" inet (?!169\.254\.)([0-9.]+)", listed)
+    if own is None:
+        raise Skip("this host has no IPv4 address besides loopback")
+    failed = {"result": "failed", "status": 500, "reason": "why"}
     with socket.socket() as entry:
-        entry.bind(("127.0.0.1", 0))
-        port = entry.getsockname()[1]
-        url = f"tcp://shop.test:{port}"
-        served = {**PAGE, "url": url, "changed": True}
-
-        def apply(before: list[Json]) -> str:
-            command = changes(b)
-            b.file("api.service", f"{SERVICE}[X-Fleet]\nAnnounce=80\nPublish={SHOP}\n")  # The leader names the URLs.
-            b.fake.on("GET", "/urls/api.service", json={"urls": [{"url": url, "state": "active"}], "expected": [],
-                                                        "entryHosts": [{"hostname": "edge", "address": "127.0.0.1"}]})
-            respond(b, before, [served])
-            return b.expect(command, 0, [f"Published {url}"], None)[2]
-
-        assert f"cannot connect to edge (127.0.0.1): Connection refused. Allow TCP port {port} from" in apply([])
-        assert apply([served]) == ""
+        entry.bind((own[1], 0))
+        warning = f"cannot connect to edge ({own[1]}): Connection refused. Allow TCP port {entry.getsockname()[1]} from"
+        assert warning in publish_at(b, entry) and warning in publish_at(b, entry, failed)
+        assert publish_at(b, entry, {}) == publish_at(b, entry, {**failed, "hasServed": True}) == ""
         entry.listen()
-        assert apply([]) == ""
+        assert publish_at(b, entry) == ""
+
+
+def test_no_loopback_address_is_tried(b: Bench) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as entry:
+        assert publish_at(b, entry) == "" and not select.select([entry], [], [], 0)[0]

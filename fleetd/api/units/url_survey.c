@@ -15,6 +15,7 @@
 #include "protocol/url_probe.h"
 #include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/sites.h"
 
 /* After a change, a page that was only slow at its first request gets the time to respond through a proxy. */
 #define RECALL_CHANGED_MS 2000u
@@ -155,6 +156,7 @@ static void add_url(struct survey *survey, const struct registry_unit *unit, con
         http_json_set_text(item, "hash", registry_wanted_content(unit)->hash);
     http_json_set_if_true(item, "changed", is_changed);
     http_json_set_if_true(item, "unaffected", !is_affected);
+    http_json_set_if_true(item, "hasServed", registry_site(survey->registry, unit, url) != NULL);
     http_json_set_if_true(item, "stopped", !is_to_run(survey->registry, unit));
     http_json_set_count(item, "startTimeoutMs", time.ms);
     http_json_set_if_true(item, "startUnlimited", time.is_unlimited);

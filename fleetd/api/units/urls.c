@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/api/credentials/certificates.h"
+#include "fleetd/api/releases/scope.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/proxies.h"
 #include "fleetd/http/json.h"
@@ -193,7 +194,8 @@ int api_urls_get(struct api_request *request, struct err *err)
     if (registry_wanted_requirements(unit)->publish.guard_count > 0)
         lost = proxies_name_lost(request);
     http_json_set_text(json, "lostProxies", lost);
-    entry_hosts = proxies_entry_hosts(request);
+    if (!api_is_releaser(request)) /* It learns only the names of machines. */
+        entry_hosts = proxies_entry_hosts(request);
     if (json_array_size(entry_hosts) > 0)
         json_object_set(json, "entryHosts", entry_hosts);
     return api_answer_json(request, json);

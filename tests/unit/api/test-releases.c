@@ -715,6 +715,21 @@ static void every_route_keeps_a_releaser_to_its_units(void **state)
     assert_int_equal(count, ARRAY_SIZE(allowed));
 }
 
+static void a_releaser_gets_no_entry_hosts(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, "/proxy", "proxy.service",
+          "[Service]\nExecStart=/bin/proxy\nLoadCredential=fleet.routes\n[X-Fleet]\nAnnounce=http:80\n",
+          NULL);
+    place(world, "proxy.service", ID_A);
+    fake_scheduler_report(&world->scheduler, "proxy.service", ID_A, "active", true);
+    assert_int_equal(send_as(world, &root, "GET", "urls/" WEB, NULL), 200);
+    assert_has(world, "10.0.0.1");
+    assert_int_equal(send_as(world, &ci, "GET", "urls/" WEB, NULL), 200);
+    assert_lacks(world, "10.0.0.1");
+}
+
 static void a_releaser_compares_only_the_urls_of_its_application(void **state)
 {
     struct world *world = *state;
@@ -839,6 +854,7 @@ int main(void)
         SHOP(revocation_ends_a_request_that_waits),
         SHOP(a_unit_without_the_name_is_gone),
         SHOP(every_route_keeps_a_releaser_to_its_units),
+        SHOP(a_releaser_gets_no_entry_hosts),
         SHOP(a_releaser_compares_only_the_urls_of_its_application),
         SHOP(an_application_tells_nothing_of_other_units),
         SHOP(a_releaser_gets_true_verdicts_without_names),
