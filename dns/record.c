@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hostname.h"
 #include "base/numbering.h"
 #include "base/str.h"
 #include "dns/zone.h"
@@ -37,11 +38,11 @@ static void name_target(struct record_instance *instance, const char *service, b
 {
     uint8_t labels[ZONE_NAME_MAX];
     _cleanup_(freep) char *by_instance = xasprintf("%s.%s", instance->told->instance, service),
-                          *by_machine = xasprintf("%s.machine", instance->told->hostname);
+                          *by_machine = hostname_machine_name(instance->told->hostname);
     size_t size =
         unique && *instance->told->instance != '\0' ? zone_labels(by_instance, labels, sizeof labels) : 0;
 
-    if (size == 0)
+    if (size == 0 && by_machine != NULL)
         size = zone_labels(by_machine, labels, sizeof labels);
     if (size == 0)
         return;

@@ -108,7 +108,7 @@ static struct record *make_record(const char *name)
     } else if (streq(name, "virtual")) {
         record.address = "10.96.0.7";
         add_instance(&record, &instances[0], "1", "a", "node1", one, 2);
-    } else if (streq(name, "node2.example.com.machine")) {
+    } else if (streq(name, "node2.machine")) {
         add_instance(&record, &instances[0], "", HERE, "node2.example.com", two, 1);
     } else if (streq(name, "big")) {
         for (size_t i = 0; i < BIG; i++) {
@@ -250,7 +250,7 @@ static void test_names(void **state)
         {"4.web.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.4"}, /* It is about to leave its machine. */
         {"all.twins.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
         {"b.twins.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
-        {"node2.example.com.machine.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
+        {"node2.machine.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.2"},
         {"virtual.fleet.internal", ns_t_a, 0, "NOERROR 10.96.0.7"},
         {"all.virtual.fleet.internal", ns_t_a, 0, "NOERROR 10.0.0.1"},
         {"stopped.fleet.internal", ns_t_a, 0, "NOERROR 10.96.0.8"},
@@ -306,9 +306,9 @@ static void test_ports(void **state)
            " b.twins.fleet.internal=fd00::1 a.twins.fleet.internal=10.0.0.1 a.twins.fleet.internal=fd00::1");
     /* The instances of a global unit have the same name, so their machines are named. */
     expect("_http._tcp.global.fleet.internal", ns_t_srv, 0,
-           "NOERROR node1.machine.fleet.internal:8080 node2.example.com.machine.fleet.internal:8080 |"
+           "NOERROR node1.machine.fleet.internal:8080 node2.machine.fleet.internal:8080 |"
            " node1.machine.fleet.internal=10.0.0.1 node1.machine.fleet.internal=fd00::1"
-           " node2.example.com.machine.fleet.internal=10.0.0.2");
+           " node2.machine.fleet.internal=10.0.0.2");
     /* "1.mixed" also leads to an instance that may have another port. */
     expect("_http._tcp.mixed.fleet.internal", ns_t_srv, 0,
            "NOERROR node1.machine.fleet.internal:8080 2.mixed.fleet.internal:8080 |"
