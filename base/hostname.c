@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/utf8.h"
 
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
@@ -55,6 +56,13 @@ char *hostname_machine_name(const char *hostname)
     for (char *c = name; c != NULL && *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
     return name;
+}
+
+bool hostname_shares_machine_name(const char *a, const char *b)
+{
+    _cleanup_(freep) char *name_a = hostname_machine_name(a), *name_b = hostname_machine_name(b);
+
+    return name_a != NULL && name_b != NULL && strcmp(name_a, name_b) == 0;
 }
 
 char *hostname_of_address(const char *address)

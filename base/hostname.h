@@ -20,5 +20,8 @@ bool hostname_or_address(const char *text);
  * has no host name. The caller owns it. */
 char *hostname_machine_name(const char *hostname);
 
+/* Whether two host names give the same name of a machine. */
+bool hostname_shares_machine_name(const char *a, const char *b);
+
 /* The host of "host:port" or "[address]:port". The caller owns it. */
 char *hostname_of_address(const char *address);

@@ -174,6 +174,8 @@ static json_t *check_hostname(const struct host_facts *f)
         str_has_prefix(f->hostname, "localhost."))
         return WARNING("hostnamectl set-hostname NAME", "\"%s\" does not tell this machine from others",
                        f->hostname);
+    if (f->namesake != NULL)
+        return WARNING("hostnamectl set-hostname NAME", NAMESAKES, f->hostname, f->namesake);
     return OK("%s", f->hostname);
 }
 

@@ -219,6 +219,19 @@ static void gather_names(struct host_facts *facts)
                                         : NAMES_ONLY_AT_SERVER;
 }
 
+static void gather_namesake(struct ctl *ctl, struct host_facts *facts)
+{
+    _cleanup_(json_decrefp) json_t *members = NULL;
+
+    if (ctl_api_call(ctl->api, "GET", "members", NULL, PORT_CHECK_REPLY_MS, &members, &(struct err){0}) < 0)
+        return;
+    JSON_FOREACH (member, json_object_get(members, "members"))
+        if (facts->namesake == NULL &&
+            !streq(ctl_api_text(member, "machineID"), ctl_api_text(facts->status, "machineID")) &&
+            hostname_shares_machine_name(ctl_api_text(member, "hostname"), facts->hostname))
+            facts->namesake = xstrdup(ctl_api_text(member, "hostname"));
+}
+
 /* ---- the firewall ---- */
 
 static void gather_trial(struct host_facts *facts)
@@ -298,6 +311,7 @@ void host_facts_gather(struct ctl *ctl, const char *member, struct host_facts *r
     }
     gather_ports(ctl, ret);
     gather_names(ret);
+    gather_namesake(ctl, ret);
 }
 
 void host_facts_done(struct host_facts *facts)
@@ -320,4 +334,5 @@ void host_facts_done(struct host_facts *facts)
     json_decref(facts->containers);
     json_decref(facts->networks);
     free(facts->name);
+    free(facts->namesake);
 }

@@ -38,6 +38,7 @@ struct host_facts {
     char *machine_id;     /* The content of its file; NULL: there is none. */
     bool is_id_volatile, is_clock_synchronized;
     char hostname[256];
+    char *namesake; /* The host name of another machine with the same DNS name; NULL: none is known. */
 
     json_t *status;     /* GET /status of this host's fleetd; NULL: it does not answer. */
     char *status_error; /* Why not. */

@@ -4,6 +4,7 @@
 #include "fleetctl/setup/plan.h"
 
 #include "base/alloc.h"
+#include "base/hostname.h"
 #include "fleetctl/check_host/checks.h"
 #include "fleetctl/client/api.h"
 #include "fleetctl/setup/addresses.h"
@@ -245,6 +246,26 @@ static void check_pair(struct planner *p, const struct survey *a, const struct s
         *leader_b != '\0' && !streq(leader_a, leader_b))
         SAY(p, obstacles, "%s and %s name different leaders: repeat the command after the election",
             a->destination, b->destination);
+}
+
+/* A cluster with such names can work, so this is no obstacle. check_pair() deals with equal host names. */
+static void warn_of_namesakes(struct planner *p)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    JSON_FOREACH (machine, p->machines)
+        if (!is_removed(p, machine))
+            strlist_add(&names, ctl_api_text(machine, "hostname"));
+    HOST_FOREACH (host, p)
+        if (host_is_new(plan_of(p, host)) && !strlist_has(&names, host->hostname))
+            strlist_add(&names, host->hostname);
+    for (size_t i = 0; i < names.count; i++)
+        for (size_t j = 0; j < i; j++)
+            if (hostname_shares_machine_name(names.items[j], names.items[i])) {
+                SAY(p, warnings, NAMESAKES ": run \"hostnamectl set-hostname NAME\" on one of them",
+                    names.items[j], names.items[i]);
+                break;
+            }
 }
 
 static void check_member(struct planner *p, const struct survey *host)
@@ -600,6 +621,7 @@ void setup_plan_make(const struct setup_input *input, struct setup_plan *ret)
     if (ret->hosts[0].part == PART_FOUNDER && input->replace->count > 0)
         SAY(p, obstacles, "--replace needs a cluster: name one of its members, too");
     warn_of_level(p);
+    warn_of_namesakes(p);
     check_removals(p);
     plan_firewalls(p);
     check_witness(p);

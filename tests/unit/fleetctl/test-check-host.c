@@ -111,6 +111,7 @@ static void test_each_fault_has_its_finding(void **state)
     ASSERT_WITH(f.machine_id = (char *)"uninitialized", "machine-id=unfit");
     ASSERT_WITH(f.is_id_volatile = true, "machine-id=unfit");
     ASSERT_WITH(strcpy(f.hostname, "localhost.localdomain"), "hostname=warning");
+    ASSERT_WITH(f.namesake = (char *)"node2.ams.example", "hostname=warning");
     ASSERT_WITH(f.is_clock_synchronized = false, "clock=warning");
     ASSERT_WITH(f.ahead_ms = -60000, "clock=unfit");
     ASSERT_WITH(f.files.free_bytes = 1000, "disk=unfit");
