@@ -23,12 +23,6 @@
 #define WHEN_JOINED  "run fleetctl check-host again when this host and another one are ready in a cluster"
 #define NEEDS_CONFIG "install fleetd, correct its fleet.conf, or " AS_ROOT
 #define USE_NTP      "timedatectl set-ntp true, or install chrony"
-#define ANY_FIREWALL "in this host's firewall and in your provider's (" GUIDE ")"
-/* Whoever opens only the port that has failed meets the next one at once. */
-#define ALLOW_ALL                                                                                           \
-    "allow all traffic between the machines, in your provider's firewall and in the hosts' own: at least "  \
-    "TCP 7390, the dynamic_ports (TCP and UDP 20000-29999), each port of Announce=, and UDP 51820 for the " \
-    "add-on mesh (" GUIDE ")"
 
 static json_t *__attribute__((format(printf, 3, 4)))
 verdict(const char *state, const char *remedy, const char *format, ...)
@@ -256,6 +250,27 @@ static json_t *check_nftables(const struct host_facts *f)
 
 /* ---- the cluster ---- */
 
+static unsigned config_port(const struct host_facts *f, const char *key)
+{
+    return (unsigned)ctl_api_number(f->config, key);
+}
+
+/* The remedy for a closed port, after 'prefix'. Whoever opens only that port meets the next one at once. */
+static char *allow_all(const struct host_facts *f, const char *prefix)
+{
+    _cleanup_(freep) char *ports =
+        f->config == NULL
+            ? xstrdup("the cluster port, the dynamic_ports")
+            : xasprintf("TCP %u, the dynamic_ports (TCP and UDP %u-%u)", config_port(f, "clusterPort"),
+                        config_port(f, "firstDynamicPort"), config_port(f, "lastDynamicPort"));
+
+    return xasprintf("%sallow all traffic between the machines, in your provider's firewall and in the "
+                     "hosts' own: at least "
+                     "%s, each port of Announce=, and the add-on mesh's UDP port, by default 51820 (" GUIDE
+                     ")",
+                     prefix, ports);
+}
+
 static json_t *check_fleetd(const struct host_facts *f)
 {
     if (f->status == NULL)
@@ -290,14 +305,14 @@ static json_t *check_address(const struct host_facts *f)
 static json_t *check_member(const struct host_facts *f)
 {
     const struct member_facts *member = &f->member;
+    _cleanup_(freep) char *remedy = allow_all(f, "check the address, and that fleetd runs there; ");
 
     if (member->address == NULL && has_session(f))
         return OK("fleetd reaches the leader");
     if (member->address == NULL)
         return UNCHECKED("to try the way to a cluster: fleetctl check-host MEMBER", "no member was named");
     if (member->error != NULL)
-        return UNFIT("check the address, and that fleetd runs there; " ALLOW_ALL, "cannot connect to %s: %s",
-                     member->address, member->error);
+        return UNFIT(remedy, "cannot connect to %s: %s", member->address, member->error);
     if (member->is_this_host)
         return UNCHECKED("name another host", "%s is this host", member->address);
     if (member->machine_id[0] == '\0')
@@ -362,9 +377,10 @@ static json_t *check_cluster_port(const struct host_facts *f)
 {
     const json_t *open = find_port(f, "cluster", PORT_OPEN),
                  *closed = find_blocked(f, "cluster") ?: find_port(f, "cluster", PORT_REFUSED);
+    _cleanup_(freep) char *remedy = allow_all(f, "");
 
     if (closed != NULL)
-        return port_verdict(f, CHECK_UNFIT, ALLOW_ALL, closed);
+        return port_verdict(f, CHECK_UNFIT, remedy, closed);
     if (open == NULL)
         return without_ports(f);
     return OK("%s can connect to %s", ctl_api_text(f->ports, "from"), ctl_api_text(open, "address"));
@@ -373,13 +389,12 @@ static json_t *check_cluster_port(const struct host_facts *f)
 static json_t *check_announced_ports(const struct host_facts *f)
 {
     const json_t *blocked = find_blocked(f, "announced"), *refused = find_port(f, "announced", PORT_REFUSED);
+    _cleanup_(freep) char *remedy = allow_all(f, f->is_forwarding_off && f->networks != NULL
+                                                     ? "set net.ipv4.ip_forward=1 for a container, or "
+                                                     : "allow forwarding for a container, and ");
 
     if (blocked != NULL)
-        return port_verdict(f, CHECK_UNFIT,
-                            f->is_forwarding_off && f->networks != NULL
-                                ? "set net.ipv4.ip_forward=1 for a container, or allow the port " ANY_FIREWALL
-                                : "allow the port, and forwarding for a container, " ANY_FIREWALL,
-                            blocked);
+        return port_verdict(f, CHECK_UNFIT, remedy, blocked);
     if (refused != NULL)
         return port_verdict(
             f, CHECK_WARNING,
@@ -395,11 +410,6 @@ static json_t *check_announced_ports(const struct host_facts *f)
 }
 
 /* ---- the rules of the firewall ---- */
-
-static unsigned config_port(const struct host_facts *f, const char *key)
-{
-    return (unsigned)ctl_api_number(f->config, key);
-}
 
 static const char *or_null(const char *text)
 {
@@ -494,12 +504,13 @@ static json_t *check_dynamic_ports(const struct host_facts *f)
     const unsigned first = config_port(f, "firstDynamicPort"), last = config_port(f, "lastDynamicPort");
     const struct passage_result result = pass_ports(f, first, last);
     const json_t *blocked = find_blocked(f, "dynamic");
+    _cleanup_(freep) char *remedy = allow_all(f, "");
 
     if (f->config == NULL)
         return without_config(f);
     if (result.passage != PASSAGE_CLOSED && blocked != NULL && first <= PORT_CHECK_DYNAMIC &&
         PORT_CHECK_DYNAMIC <= last)
-        return port_verdict(f, CHECK_UNFIT, ALLOW_ALL, blocked);
+        return port_verdict(f, CHECK_UNFIT, remedy, blocked);
     return ports_verdict(f, result, first, last);
 }
 

@@ -50,10 +50,11 @@ void scheduler_port_checked(struct scheduler *scheduler, const char *machine_id,
 void problems_find_in_cluster_port(const struct host *host, struct findings *out)
 {
     if (host->port.failures >= PORT_CHECK_FAILURES)
-        findings_add(out, PROBLEM_PORT_UNREACHABLE, host->id,
-                     xasprintf("%s; if its fleetd stops, the machine counts as lost and its units run "
-                               "twice: open the port in its firewall, and in your provider's",
-                               host->port.failure));
+        findings_add(
+            out, PROBLEM_PORT_UNREACHABLE, host->id,
+            xasprintf("%s; if its fleetd stops, the machine counts as lost and its units run "
+                      "twice: allow all traffic between the machines, in its firewall and in your provider's",
+                      host->port.failure));
     else if (!host->port.is_open)
         findings_add_unknown(out, PROBLEM_PORT_UNREACHABLE, host->id);
 }

@@ -143,17 +143,22 @@ static void assert_remedy(const struct host_facts *facts, const char *name, cons
 
 static void test_a_closed_port_names_the_firewalls(void **state)
 {
-    _cleanup_(json_decrefp) json_t *closed =
-        json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "ports", "purpose", "cluster", "result", "timed out",
-                  "purpose", "dynamic", "result", "timed out");
-    static const char *const names[] = {"member", "cluster-port", "dynamic-ports"};
+    _cleanup_(json_decrefp) json_t *closed = json_pack(
+        "{s:[{s:s, s:s}, {s:s, s:s}, {s:s, s:s}]}", "ports", "purpose", "cluster", "result", "timed out",
+        "purpose", "dynamic", "result", "timed out", "purpose", "announced", "result", "timed out");
+    _cleanup_(json_decrefp) json_t *own =
+        json_pack("{s:s, s:i, s:i, s:i}", "publicIP", "10.0.0.2", "clusterPort", 7000, "firstDynamicPort",
+                  25000, "lastDynamicPort", 31000);
+    static const char *const names[] = {"member", "cluster-port", "dynamic-ports", "announced-ports"};
     struct host_facts facts = fit_host();
 
+    facts.config = own;
     facts.ports = closed;
     facts.member = (struct member_facts){.address = "10.0.0.1:7390", .error = "Connection timed out"};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         assert_remedy(&facts, names[i],
-                      "provider's firewall and in the hosts' own: at least TCP 7390, the dynamic_ports");
+                      "provider's firewall and in the hosts' own: at least TCP 7000, the dynamic_ports (TCP "
+                      "and UDP 25000-31000)");
     facts.firewall.has_legacy = true;
     assert_remedy(&facts, "firewall", "iptables -I INPUT");
 }
