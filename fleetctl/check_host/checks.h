@@ -5,10 +5,7 @@
 
 #include "fleetctl/check_host/facts.h"
 
-#define NAMESAKES                                                                                          \
-    "%s and %s have the same name up to the first dot, so the cluster's DNS sends the clients of both to " \
-    "one"
-
+#define NAMESAKES   "%s and %s have the same name up to the first dot, so fleet-dns knows only one of them"
 #define SYSTEMD_MIN 252
 /* systemd-machine-id-setup would take the old ID from D-Bus's copy. */
 #define NEW_ID "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup, and reboot"

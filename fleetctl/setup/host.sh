@@ -170,7 +170,7 @@ list_iptables()
 }
 
 # save_iptables add|remove CHAIN RULE: changes one line. iptables-save would also store the rules of Podman and Docker.
-# The last line inserts the first rule, whatever the others are. If the file has been saved since, the rule has "-A", and maybe counters.
+# The last line inserts the first rule, whatever the others are. After an iptables-save, it has "-A", and maybe counters.
 save_iptables()
 {
     local file
@@ -246,7 +246,8 @@ visited_addresses()
     interface=$(interface_of show default)
     printf '%s\n' {'*',0.0.0.0,::}{,"%$interface"}
     addresses_of address show dev "$interface" 2>/dev/null
-    addresses_of address show | grep -Ev '^(10|172\.(1[6-9]|2[0-9]|3[01])|192\.168|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7]))\.|^f[cd]'
+    addresses_of address show |
+        grep -Ev '^(10|172\.(1[6-9]|2[0-9]|3[01])|192\.168|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7]))\.|^f[cd]'
 }
 
 # Prints each PORT/PROTOCOL at which visitors would reach a program that is no unit of fleet.

@@ -34,8 +34,7 @@ struct survey {
     bool is_unconfigured;     /* It has created a cluster, but not its settings. */
     struct strlist defaults;  /* The addresses of the default route's interface. */
     struct strlist tcp_ports; /* On which it listens. */
-    struct strlist
-        strangers; /* With a firewall: ports such as "80/tcp" on which other programs would get visitors. */
+    struct strlist strangers; /* Ports such as "80/tcp" at which visitors would reach other programs. */
     struct strlist addresses, routes, rules, own_rules;
     json_t *status;   /* GET /status; NULL: fleetd does not respond. */
     json_t *members;  /* GET /members; NULL: the host reaches no leader, or may not read it. */

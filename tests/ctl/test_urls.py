@@ -145,7 +145,7 @@ def test_a_rollback_to_a_missing_page_says_so(b: Bench) -> None:
 
 
 def publish_at(b: Bench, entry: socket.socket, *before: Json) -> str:
-    """Applies a TCP port whose entry host is that socket. 'before' changes the probe from before the command. Returns the warnings."""
+    """Applies a TCP port whose entry host is that socket, and returns the warnings. 'before' changes the first probe."""
     address, port = entry.getsockname()
     url = f"tcp://shop.test:{port}"
     served = {**PAGE, "url": url, "changed": True}
