@@ -22,6 +22,13 @@ read_cluster()
         jq -cs '{data: .[0], machines: .[1], files: .[2], states: .[3], mirrors: .[4], notices: .[5]}'
 }
 
+# ask_api RESOURCE [CURL_OPTION...]
+ask_api()
+{
+    persist curl -q --fail --silent --show-error --max-time 60 --noproxy '*' --unix-socket /run/fleet.sock "${@:2}" \
+        "http://localhost/fleet/v1/$1"
+}
+
 # fleet_data MACHINE ARGUMENT...
 fleet_data()
 {
