@@ -516,6 +516,29 @@ def test_a_restore_of_a_mirrored_unit(cluster: Cluster) -> None:
     delete_the_state(cluster)
 
 
+@lab_test(tier="long", topic="streams")
+def test_a_restore_after_a_wipe_under_the_running_unit(cluster: Cluster) -> None:
+    """Only the mirror has the last note, because the restore comes before the next round."""
+    set_up_vault(cluster)
+    cluster.wait_voters(3)
+    cluster.hosts[0].write("/root/notes/db.service", HOLDS + QUICK + "MirrorIntervalSec=1min\n")
+    shell(cluster, "fleetctl apply notes/")
+    note(cluster, "db", "saved")
+    add_backup(cluster)
+    shell(cluster, SAVE)
+    note(cluster, "db", "last")
+    began = monotonic()
+    wait_until(lambda: listed(cluster, "list-mirrors db"), 180, "a round", accept=lambda rows: (
+        rows[0]["state"] == "ready" and rows[0]["ageSeconds"] < min(monotonic() - began - 1, 15)))
+    [home] = cluster.where_truly("db.service")
+    home.run(["sh", "-c", "rm /var/lib/db/*"])
+    shell(cluster, "fleetctl restore --replace db")
+    assert note(cluster, "db") == "saved"
+    wait_until(lambda: "--kept=" in problem(cluster, "old-data-kept"), 120, "the warning")
+    assert any(path.read_text().strip() == "last" for host in cluster.hosts
+               for path in (host.root / "var/lib").glob(".fleet-move-*/[01]/note"))
+
+
 # ---- a user's own server ----
 
 def set_up_own_server(cluster: Cluster) -> None:

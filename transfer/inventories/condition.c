@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "protocol/move_task.h"
 #include "transfer/inventories/watcher.h"
+#include "transfer/rounds/slots.h"
 #include "transfer/trees/state_tree.h"
 #include "units/local_state/watch.h"
 
@@ -161,11 +162,29 @@ int condition_replace_data(int (*task)(struct site *, struct err *), struct site
     return r;
 }
 
-static bool is_older(const struct inventories *all, const char *id, const struct site *site)
+/* An inventory accepts all that was deleted while a unit ran. Only the shadow shows what the mirror has. */
+static bool was_wiped(const struct site *site, uint64_t mirror_id, int data)
 {
-    _cleanup_(inventory_done) struct inventory inventory = inventory_open(all, strtoull(id, NULL, 10), site);
+    _cleanup_(closep) int shadow = slots_open_copy(site, mirror_id, SITE_SHADOW);
+    _cleanup_(listing_done) struct listing before = {0}, now = {0};
 
-    return inventory_judge(&inventory, NULL) != 0;
+    if (shadow < 0)
+        return !site_has_entries(data, ".");
+    return listing_make(&before, shadow, NULL) < 0 || (data >= 0 && listing_make(&now, data, NULL) < 0) ||
+           listing_is_wiped(&before, &now);
+}
+
+/* Returns 1 if the present data has what the mirror has. Otherwise, the mirror will refuse further rounds. */
+static int judge_mirror(const struct inventories *all, uint64_t id, const struct site *site, struct err *err)
+{
+    _cleanup_(inventory_done) struct inventory inventory = inventory_open(all, id, site);
+
+    if (inventory_judge(&inventory, NULL) != 0)
+        return 0;
+    if (!was_wiped(site, id, inventory.data))
+        return 1;
+    inventory.header.is_behind = true;
+    return inventory_save(&inventory, err);
 }
 
 int condition_restore_data(int (*task)(struct site *, struct err *), struct site *site, struct err *err)
@@ -174,9 +193,13 @@ int condition_restore_data(int (*task)(struct site *, struct err *), struct site
     _cleanup_(strlist_done) struct strlist spare = {0};
     int r;
 
-    for (size_t i = 0; i < all.ids.count; i++)
-        if (!is_older(&all, all.ids.items[i], site))
+    for (size_t i = 0; i < all.ids.count; i++) {
+        r = judge_mirror(&all, strtoull(all.ids.items[i], NULL, 10), site, err);
+        if (r < 0)
+            return r;
+        if (r > 0)
             strlist_add(&spare, all.ids.items[i]);
+    }
     r = task(site, err);
     for (size_t i = 0; i < spare.count && r == 0; i++)
         accept_data(&all, strtoull(spare.items[i], NULL, 10), site);

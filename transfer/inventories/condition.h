@@ -27,8 +27,8 @@ int condition_record(struct site *site, uint64_t generation, const struct invent
  * 'is_mirrored': the site's own mirror goes on, and gets an inventory. */
 int condition_replace_data(int (*task)(struct site *, struct err *), struct site *site, bool is_mirrored,
                            struct err *err);
-/* The same for a restore, at a site that is located. If the replaced data had gone back or vanished, the
- * mirror has the only copy of the last writes. That mirror does not accept the restored data. */
+/* The same for a restore, at a site that is located. If the replaced data had gone back, vanished or been
+ * wiped, the mirror has the only copy of the last writes. That mirror does not accept the restored data. */
 int condition_restore_data(int (*task)(struct site *, struct err *), struct site *site, struct err *err);
 /* This host has ceased to be the mirror's home. */
 void condition_forget(uint64_t mirror_id);

@@ -85,6 +85,21 @@ int listing_update(struct listing *listing, int directory, const struct strlist 
     return 0;
 }
 
+bool listing_is_wiped(const struct listing *before, const struct listing *now)
+{
+    size_t files = 0, remaining = 0;
+
+    for (size_t i = 0; i < before->count; i++) {
+        const struct listed *old = &before->items[i], *new = find(now, old->path);
+
+        if (old->size < 0)
+            continue;
+        files++;
+        remaining += new != NULL &&new->size >= old->size / 2;
+    }
+    return 4 * remaining < files;
+}
+
 /* Either time suffices: a program may set the mtime, and a later chown or relabeling sets the ctime. */
 static bool is_by_unit(const struct listed *old, const struct listed *new, const struct uptime *uptime)
 {

@@ -35,6 +35,10 @@ int listing_make(struct listing *listing, int directory, struct err *err);
 int listing_update(struct listing *listing, int directory, const struct strlist *paths, struct err *err);
 void listing_done(struct listing *listing);
 
+/* Whether less than a quarter of the files of 'before' remain with at least half of their size. A clean stop
+ * removes less: two of the three files of SQLite. */
+bool listing_is_wiped(const struct listing *before, const struct listing *now);
+
 /* Whether an entry of 'before' was changed or removed outside of 'uptime', which is NULL if no unit has run.
  * A removal has only the time of its directory. With 'allows_additions', a new entry explains that time. */
 bool listing_shows_loss(const struct listing *before, const struct listing *now, const struct uptime *uptime,

@@ -120,11 +120,49 @@ static void test_the_inventory_of_3_2(void **state)
     assert_int_equal(judge_slot(), 1);
 }
 
+/* Each digit is the size of a file, and "-" is a file that does not exist. */
+static struct listing list_files(const char *sizes)
+{
+    _cleanup_(closep) int data = open("data", O_RDONLY | O_CLOEXEC);
+    struct listing listing = {0};
+
+    for (size_t i = 0; sizes[i] != '\0'; i++) {
+        _cleanup_(freep) char *path = xasprintf("data/table/%zu", i);
+
+        if (sizes[i] == '-')
+            (void)unlink(path);
+        else
+            write_file(path, "123456789", (size_t)(sizes[i] - '0'), MTIME_S);
+    }
+    assert_int_equal(listing_make(&listing, data, NULL), 0);
+    return listing;
+}
+
+static void test_a_wipe_differs_from_a_clean_stop(void **state)
+{
+    static const struct {
+        const char *before, *now;
+        bool is_wiped;
+    } rows[] = {
+        {"-----", "-----", false}, {"9----", "-----", true},  {"0----", "-----", true},
+        {"9----", "1----", true},  {"9----", "5----", false}, {"9----", "-9---", true},
+        {"199--", "1----", false}, {"19999", "1----", true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(listing_done) struct listing before = list_files(rows[i].before),
+                                               now = list_files(rows[i].now);
+
+        assert_int_equal(listing_is_wiped(&before, &now), rows[i].is_wiped);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_format_1, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_inventory_of_3_2, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_wipe_differs_from_a_clean_stop, setup, teardown),
     };
 
     samples = realpath(SOURCE_DIR "/tests/data", NULL);
