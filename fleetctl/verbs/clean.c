@@ -50,8 +50,7 @@ const char *clean_keeper(const json_t *move)
     return ctl_api_text(move, move_is_in(move, "kept") ? "to" : "from");
 }
 
-/* What a copy with the warning old-data-kept is; NULL: the home has all its writes. */
-static const char *describe_kept(const json_t *move)
+static const char *describe_copy(const json_t *move)
 {
     if (move_is_in(move, "kept"))
         return "the copy of an earlier mirror";
@@ -59,7 +58,8 @@ static const char *describe_kept(const json_t *move)
         return "the data from before a failover";
     if (move_is_kind(move, "revert"))
         return "the data that a kept copy has replaced";
-    return move_is_kind(move, "restore") ? "the data that a restore has replaced" : NULL;
+    return move_is_kind(move, "restore") ? "the data that a restore has replaced"
+                                         : "the copy that a move has left";
 }
 
 int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force)
@@ -86,7 +86,7 @@ int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force
     if (ctl->options.dry_run)
         print_line("Would delete .fleet-move-%" JSON_INTEGER_FORMAT "-* on %s, with %s: %s",
                    ctl_api_number(move, "restoreID") ?: ctl_api_number(move, "id"), from, data,
-                   describe_kept(move) ?: "the copy that a move has left");
+                   describe_copy(move));
     else
         print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
     return CTL_EXIT_DONE;
@@ -118,30 +118,27 @@ static bool is_recorded(const json_t *moves, const json_t *copy)
     return false;
 }
 
-/* Prints the copies of a dry run's reply that are not among 'moves', behind 'verb'. */
-static void print_found(struct ctl *ctl, const char *verb, const json_t *reply, const json_t *moves)
+/* Prints the copies of a dry run's reply that are not among 'moves', behind 'verb'. Returns whether there are
+ * any. */
+static bool print_found(struct ctl *ctl, const char *verb, const json_t *reply, const json_t *moves)
 {
     const json_t *copies = json_object_get(reply, "displacedCopies");
     const json_int_t unlisted = ctl_api_number(reply, "displaced") - (json_int_t)json_array_size(copies);
+    bool has_any = unlisted > 0;
 
     JSON_FOREACH (copy, copies) {
         _cleanup_(freep) char *machine = ctl_machine_name(ctl, ctl_api_text(copy, "machineID"), NULL);
 
-        if (!is_recorded(moves, copy))
-            print_line("%s %s on %s: %s", verb, ctl_api_text(copy, "path"), machine,
-                       ctl_api_number(copy, "restoreID") != 0 ? "the data that a restore has replaced"
-                                                              : "the data that was in the way of a move");
+        if (is_recorded(moves, copy))
+            continue;
+        has_any = true;
+        print_line("%s %s on %s: %s", verb, ctl_api_text(copy, "path"), machine,
+                   ctl_api_number(copy, "restoreID") != 0 ? "the data that a restore has replaced"
+                                                          : "the data that was in the way of a move");
     }
     if (unlisted > 0)
         print_line("%s %" JSON_INTEGER_FORMAT " further copies that restores have replaced", verb, unlisted);
-}
-
-static bool has_unrecorded_restore(const json_t *reply, const json_t *moves)
-{
-    JSON_FOREACH (copy, json_object_get(reply, "displacedCopies"))
-        if (ctl_api_number(copy, "restoreID") != 0 && !is_recorded(moves, copy))
-            return true;
-    return false;
+    return has_any;
 }
 
 /* Only a leader that is too old for such copies returns no reply. */
@@ -154,34 +151,39 @@ static int sweep(struct ctl *ctl, const char *unit, bool is_dry_run, json_t **re
     return r < 0 && r != -ENOENT ? move_fail(ctl, &err, r, "cleaning", unit) : CTL_EXIT_DONE;
 }
 
-/* A user may follow a warning, which has not listed the data of a restore that is older than the records, or
- * was interrupted. So a command that ends a warning leaves such data. */
-static int clean_displaced(struct ctl *ctl, const char *unit, const json_t *moves, bool ends_warning,
-                           json_t **ret)
+/* Names the copies without a record, if the cluster can list them. */
+static int keep_displaced(struct ctl *ctl, const char *unit, const json_t *moves, json_t **ret)
 {
-    const bool is_dry_run = ctl->options.dry_run, is_careful = ends_warning && !ctl->options.force;
-    _cleanup_(json_decrefp) json_t *found = NULL;
     json_int_t level = 0;
     struct err err = {0};
-    const int r = is_careful ? apply_request_read_level(ctl, &level, &err) : 0;
+    const int r = apply_request_read_level(ctl, &level, &err);
     int code;
 
     if (r < 0)
         return move_fail(ctl, &err, r, "cleaning", unit);
-    code = is_dry_run || level >= LEVEL_DRY_RUN ? sweep(ctl, unit, true, &found) : CTL_EXIT_DONE;
-    if (code != CTL_EXIT_DONE)
-        return code;
-    if (is_careful && has_unrecorded_restore(found, moves)) {
-        print_found(ctl, is_dry_run ? "Would keep" : "Kept", found, moves);
-        print_warning("no warning has named that data, so only a second command, or --force, deletes it");
-        *ret = TAKE_PTR(found);
-    } else if (is_dry_run) {
-        print_found(ctl, "Would delete", found, moves);
-        *ret = TAKE_PTR(found);
-    } else {
-        code = sweep(ctl, unit, false, ret);
-        print_deleted(unit, *ret);
+    if (level < LEVEL_DRY_RUN) {
+        print_warning(
+            "any data of %s that a restore has replaced stays, because fleet cannot list it until all "
+            "hosts run 3.3.0 or newer; --force deletes it",
+            unit);
+        return CTL_EXIT_DONE;
     }
+    code = sweep(ctl, unit, true, ret);
+    if (print_found(ctl, ctl->options.dry_run ? "Would keep" : "Kept", *ret, moves))
+        print_warning("the cluster has no record of that data, so only --force deletes it");
+    return code;
+}
+
+/* A user may follow a warning, which lists only the recorded copies. So all others need --force. */
+static int clean_displaced(struct ctl *ctl, const char *unit, const json_t *moves, json_t **ret)
+{
+    const int code = ctl->options.force ? sweep(ctl, unit, ctl->options.dry_run, ret)
+                                        : keep_displaced(ctl, unit, moves, ret);
+
+    if (ctl->options.force && ctl->options.dry_run)
+        print_found(ctl, "Would delete", *ret, moves);
+    else if (ctl->options.force)
+        print_deleted(unit, *ret);
     print_warnings(*ret);
     return code;
 }
@@ -194,7 +196,7 @@ static int clean_moved(struct ctl *ctl, const char *unit)
     struct err err = {0};
     const int r = ctl_api_query(ctl->api, "moves?unit=", unit, &reply, &err);
     const json_t *moves = json_object_get(reply, "moves");
-    bool has_copy = false, ends_warning = false;
+    bool has_copy = false;
     int worst = CTL_EXIT_DONE;
 
     if (r < 0)
@@ -202,10 +204,9 @@ static int clean_moved(struct ctl *ctl, const char *unit)
     JSON_FOREACH (move, moves)
         if (clean_has_copy(move)) {
             has_copy = true;
-            ends_warning = ends_warning || describe_kept(move) != NULL;
             worst = clean_copy(ctl, unit, move, ctl->options.force) ?: worst;
         }
-    worst = worst ?: clean_displaced(ctl, unit, moves, ends_warning, &swept);
+    worst = worst ?: clean_displaced(ctl, unit, moves, &swept);
     if (worst == CTL_EXIT_DONE && !has_copy && ctl_api_number(swept, "displaced") == 0)
         print_line("No move has left an old copy of %s", unit);
     return worst;

@@ -71,12 +71,18 @@ def test_a_dry_run_of_clean_lists_each_copy_once(b: Bench) -> None:
     assert not deletions(b)
 
 
-def test_clean_leaves_a_restores_data_that_no_warning_has_named(b: Bench) -> None:
+def test_clean_deletes_data_without_a_record_only_by_force(b: Bench) -> None:
+    b.fake.on("GET", "/level", times=1, json={"level": 14})
+    b.fake.on("GET", "/moves", times=1, json={"moves": []})
+    b.expect(["clean", "--what=moved", "db"], 0, ["No move has left"], ["cannot list it", "--force deletes it"])
+    assert not b.fake.requests("POST", "/clean-moved")
     b.fake.on("GET", "/level", json={"level": 15})
     b.fake.on("GET", "/moves", times=2, json={"moves": [RESTORE]})
     b.fake.on("POST", "/clean-moved", json=displaced(1800000000000))
-    b.expect(["clean", "--what=moved", "--dry-run", "db"], 0, ["Would keep /var/lib/1800000000000 on"], ["a second command"])
-    b.expect(["clean", "--what=moved", "db"], 0, ["deleted the old copy", "Kept /var/lib/1800000000000 on"], ["a second command"])
-    assert [body.get("id") for body in deletions(b)] == [7]
+    b.expect(["clean", "--what=moved", "--dry-run", "db"], 0, ["Would keep /var/lib/1800000000000 on"], ["only --force"])
+    b.expect(["clean", "--what=moved", "db"], 0, ["deleted the old copy", "Kept /var/lib/1800000000000 on"], ["only --force"])
     b.fake.on("GET", "/moves", json={"moves": []})
-    b.expect(["clean", "--what=moved", "db"], 0, ["deleted 1 earlier copy"], None)
+    b.expect(["clean", "--what=moved", "db", "web"], 0, ["Kept /var/lib/1800000000000 on"], ["only --force"])
+    b.expect(["clean", "--what=moved", "--force", "--dry-run", "db"], 0, ["Would delete /var/lib/1800000000000 on"], None)
+    assert [body.get("id") for body in deletions(b)] == [7]
+    b.expect(["clean", "--what=moved", "--force", "db"], 0, ["deleted 1 earlier copy"], None)

@@ -444,7 +444,7 @@ def clean_what_the_warning_lists(cluster: Cluster) -> None:
     assert ids(re.findall("Kept.*", shell(cluster, CLEAN))) == {UNRECORDED}
     assert before - ids(copies(cluster)) == warned
     wait_until(lambda: not problem(cluster, "old-data-kept"), 30, "the warning to end")
-    assert "deleted 1 earlier copy" in shell(cluster, CLEAN) and len(ids(copies(cluster))) == 1
+    assert "deleted 1 earlier copy" in shell(cluster, f"{CLEAN} --force") and len(ids(copies(cluster))) == 1
 
 
 def restore_without_record(home: Host) -> None:
