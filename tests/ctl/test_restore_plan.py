@@ -95,6 +95,9 @@ PLANS = [
     (f"{UNDO} --machine=node3", 'kept_on("node2")', "!.* on node2. To start there with only that data: --machine=node2"),
     (UNDO, 'state("node2"; "lost") | kept_on("node2")', "!.* on node2, which is lost"),
     (UNDO, "del(.snapshots)", "!.*has kept no data.* clean --what=moved --dry-run shop-web.service"),
+    (UNDO, ".level = 14 | del(.snapshots)", "!.*has kept no data.*--machine=MACHINE.$"),
+    ("--replace shop/", ".snapshots = []", "!.*To list them: fleetctl list-backups"),
+    ("--replace shop/", ".level = 14 | .snapshots = []", "!.*To list them: .* restic snapshots"),
 ]
 
 

@@ -56,7 +56,7 @@ def named_database($in; $name):
       else (dumps_of($in; [.[].unit] + $in.source) | map(.database) | unique) as $saved
           | {error: ("No snapshot has a dump \(if $in.options.from then "of \($in.options.from) for" else "of" end) the database \($name). "
                      + if $saved != [] then "There are dumps of: \($saved | join(", "))"
-                       else "To list them: fleetctl list-backups" end)}
+                       else "To list them: \($in | list_command)" end)}
       end;
 
 # A dropped database keeps its last snapshots. So an absent one returns only if a unit uses it, or if it was saved within a day of

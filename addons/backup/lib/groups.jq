@@ -76,7 +76,7 @@ def lack_of_snapshots($in):
     | [$in.usable[] | select(any(.places[]; IN($lacking[].place | ., without_prefix($application)))).units[0]] as $others
     | "No snapshot of \($in.options.from // names) has \([$lacking[].name] | join(", ")). "
       + if $others != [] then "To take the data of \($others | last): --from=\($others | last)"
-        else "To list them: fleetctl list-backups. To go on without: --allow-empty" end;
+        else "To list them: \($in | list_command). To go on without: --allow-empty" end;
 
 # The reasons against a restore that can arise during its download, too.
 def dangers($in):

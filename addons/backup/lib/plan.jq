@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The plan of a restore. Its input has:
 #   options, id, own    the command's options by name, the restore's ID, and this cluster's host in snapshots
+#   level               the cluster's feature level
 #   named, source       {word, units} for each argument, and the units of --from
 #   data, machines, files, states, mirrors, notices, credentials, snapshots, servers    the lists of fleetctl, restic and servers.jq
 #   kept, present       the responses to kept_queries and server_queries
@@ -112,7 +113,7 @@ def server_errors($in; $groups):
 def lack_of_work:
     if .options.undo then
         "The restore \(.options.undo) has kept no data of these units there. If they had another home then, add --machine=MACHINE."
-        + ([.chosen[0].name | values | " To find it: fleetctl clean --what=moved --dry-run \(.)"] | add // "")
+        + ([select(has_level_15).chosen[0].name | values | " To find it: fleetctl clean --what=moved --dry-run \(.)"] | add // "")
     elif .options.lost then "No such unit has a lost home, and needs a restore."
     else "No snapshot has data of these units. For that of another unit, add --from=UNIT." end;
 

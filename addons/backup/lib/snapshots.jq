@@ -20,6 +20,10 @@ def usable($in):
 
 def name_of_place: if startswith("volumes/") then "volume:" + .[8:] else ltrimstr("state/") end;
 
+# Whether all hosts run fleet 3.3.0, which has list-backups, clean --dry-run, and the record of a restore.
+def has_level_15: .level >= 15;
+def list_command: if has_level_15 then "fleetctl list-backups" else "fleetctl run --like=backup-data restic snapshots" end;
+
 # The rows of "fleetctl list-backups".
 def backups($in):
     [usable($in)[] | {name: .units[], snapshot: .id, time: (.at * 1000), directories: [.places[] | name_of_place],
