@@ -183,6 +183,7 @@ paths:
             id: {$ref: Count, description: "That of fleet-data install."}
             machineID: {type: string, description: "The machine with the restored data."}
             kept: {$ref: Strings, description: "What fleet-data kept prints on the home. GET /moves lists that copy until it is deleted."}
+            keptOnTarget: {type: boolean, description: "Record only that machineID, which is not the home, keeps these directories. Send it before the home's request."}
             undoes: {$ref: Count, description: "The restore whose kept data is in place again."}
       responses:
         200:

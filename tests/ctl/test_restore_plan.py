@@ -5,10 +5,11 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
 from typing import Any
 
 from bench import Bench
-from test_addon_scripts import TOP
+from test_addon_scripts import TOP, pretend
 from test_alert_decisions import decide
 
 # The rows change the recording with these functions.
@@ -136,3 +137,43 @@ def test_backups_have_a_row_for_each_unit_and_snapshot(b: Bench) -> None:
         ("49a7d306", ["shop"], "")]
     own, other = (row for row in rows if row["database"] == "shop")
     assert own["ownCluster"] and (other["ownCluster"], other["clusterID"], other["time"]) == (False, "ab", 1798858800000), rows
+
+
+# ---- the job's steps ----
+
+STUBS = """
+id=1800000000001 moved='' unrecorded='' && declare -A settled=()
+item='{"members": [{"name": "db.service"}], "directories": [{"name": "db", "action": "load"}], "state": "ready",
+       "home": "a", "hostname": "a", "target": "a", "targetName": "a"}'
+plan='{"level": 15, "options": {}, "groups": []}'
+away() { item=$(jq '.target = "b" | .targetName = "b"' <<<"$item"); }
+once() { [ -e "$STATE/$1" ] || { touch "$STATE/$1" && return 1; }; }
+sleep() { :; }
+change_homes() { echo changed; }
+fleet_data() { echo db; }
+fleetctl() { [ "$1" = list-data ] && echo '[{"machineID": "b"}]'; }
+answer() { echo '{"settled": true}'; }
+curl() { answer "$@"; }
+trap 'echo "moved: $moved"' EXIT
+"""
+
+# A step with its circumstances, and a pattern for all that it prints.
+STEPS = [
+    ("settle", "^moved"),
+    ('fleet_data() { once data && echo db; }; curl() { once curl && [[ $* = *kept?:??db* ]] && answer; }; settle', "^moved"),
+    ("curl() { false; }; settle", "^Warning: the cluster lacks a record[^\n]*\nmoved"),
+    ("fleet_data() { false; }; settle", "^Warning: the cluster lacks a record[^\n]*\nmoved"),
+    ("away; curl() { false; }; settle", "^Warning.*\nchanged"),
+    ("plan=${plan/15/14}; curl() { false; }; settle", "^changed"),
+    ('away; curl() { echo "$*" >>"$STATE/sent"; answer; }; settle; cat "$STATE/sent"', "^[^\n]*keptOnTarget.*\n.*undoes"),
+    ("""away; answer() { echo '{"moves": [{"phase": "installing"}]}'; }; move_back""", "being moved.*moved: has begun to move"),
+    ("""away; answer() { echo '{"moves": [{"phase": "done"}]}'; }; move_back""", "^moved: has moved db.service from a to b"),
+]
+
+
+def test_the_job_records_a_restore_and_races_no_move(b: Bench) -> None:
+    functions = (TOP / "addons/backup/bin/restore-job").read_text().partition("\nid=$1 ")[0]
+    for step, pattern in STEPS:
+        said = subprocess.run(["bash", "-c", f"{functions}\n{STUBS}{step}", TOP / "addons/backup/bin/restore-job"], check=False,
+                              env=pretend(b), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+        assert re.search(pattern, said, re.DOTALL), (step, said)

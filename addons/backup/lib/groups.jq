@@ -10,12 +10,12 @@ def machine($in): . as $id | first($in.machines[] | select(.machine == $id)) // 
 def is_to_run($in):
     (.dstate == "launched" and .result == "") or (.unit | IN($in.notices[]? | select(.topic == "stopped-by-restore").name));
 
-# The input is an entry of "fleetctl list-data".
+# The input is an entry of "fleetctl list-data". Of the records of one restore, the last one is that of the home.
 def group_facts($in):
     .group as $group | .machineID as $home | ($home | machine($in).state) as $state
     | ($in.data | map(select(.name | IN($group.units[])))) as $members
     | {$home, hostname, $state, $members,
-       keeper: [$members[].restores[]? | select((.id | tostring) == $in.options.undo).machineID][0],
+       keeper: [$members[].restores[]? | select((.id | tostring) == $in.options.undo).machineID][-1],
        active: [$in.states[] | select(.machine == $home and $state != "lost" and (.unit | IN($members[].name)))
                 | select(.active | IN("active", "activating", "reloading")).unit],
        launched: [$in.files[] | select((.unit | IN($group.units[])) and (.global | not) and is_to_run($in)).unit],

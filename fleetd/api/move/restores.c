@@ -41,10 +41,12 @@ int api_restores_post(struct api_request *request, const Fleet__ApiRequest *mess
     Fleet__ChangeMove change = FLEET__CHANGE_MOVE__INIT;
     const json_t *kept = NULL;
     const char *to = "";
+    bool is_on_target = false;
     const struct http_json_member members[] = {{"id", .count = &change.restore_id},
                                                {"undoes", .count = &change.kept_id},
                                                {"machineID", .text = &to},
-                                               {"kept", .array = &kept}};
+                                               {"kept", .array = &kept},
+                                               {"keptOnTarget", .flag = &is_on_target}};
     int r = home_request_begin(request, message, &body, err);
     struct home_request *work = request->work;
 
@@ -63,6 +65,7 @@ int api_restores_post(struct api_request *request, const Fleet__ApiRequest *mess
     change.phase = MOVE_DONE;
     change.unit = work->unit;
     change.to = work->to;
+    change.kept_on_target = is_on_target;
     change.directories = work->directories.items;
     change.n_directories = work->directories.count;
     return api_propose(request, &change.base, answer_recorded);

@@ -160,7 +160,7 @@ const struct registry_move *registry_past_moves(const struct registry *registry)
 const struct registry_move *registry_mirrors(const struct registry *registry);
 const struct registry_move *registry_move(const struct registry *registry, uint64_t id); /* Also a mirror. */
 
-/* The record of the restore with this restore_id, whose group has the unit; NULL: there is none. */
+/* A record of the restore with this restore_id, whose group has the unit; NULL: there is none. */
 const struct registry_move *registry_restore_of(const struct registry *registry, const char *unit,
                                                 uint64_t restore_id);
 

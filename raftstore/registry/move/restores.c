@@ -23,6 +23,19 @@ const struct registry_move *registry_restore_of(const struct registry *registry,
     return NULL;
 }
 
+/* A restore on another machine may have replaced data there, too. So it has a record for each keeper. */
+static struct registry_move *find_record(struct registry *registry, const char *unit, uint64_t restore_id,
+                                         const char *keeper_id)
+{
+    struct registry_move *move;
+
+    DL_FOREACH (registry->past_moves, move)
+        if (move->kind == MOVE_RESTORE && move->restore_id == restore_id && streq(move->from, keeper_id) &&
+            strlist_has(&move->group.units, unit))
+            return move;
+    return NULL;
+}
+
 static int check_restore(const struct registry *registry, const Fleet__ChangeMove *command,
                          struct move_group *group, struct err *err)
 {
@@ -57,7 +70,7 @@ static void outdate_mirrors(struct registry *registry, const char *home_id, cons
             mirror->restore_id = restore_id;
 }
 
-static void add_record(struct registry *registry, const Fleet__ChangeMove *command, const char *home_id,
+static void add_record(struct registry *registry, const Fleet__ChangeMove *command, const char *keeper_id,
                        const struct move_group *group)
 {
     const struct strlist kept = {.items = command->directories, .count = command->n_directories};
@@ -68,7 +81,7 @@ static void add_record(struct registry *registry, const Fleet__ChangeMove *comma
                                       .kind = MOVE_RESTORE,
                                       .reason = xstrdup(""),
                                       .restore_id = command->restore_id};
-    registry_copy_id(restore->from, home_id);
+    registry_copy_id(restore->from, keeper_id);
     registry_copy_id(restore->to, command->to);
     strlist_add(&restore->group.units, command->unit);
     for (size_t i = 0; i < group->units.count; i++)
@@ -91,21 +104,11 @@ static void shrink(struct registry *registry, struct registry_move *restore, con
         registry_move_forget(registry, restore);
 }
 
-int registry_apply_restore(struct registry *registry, const Fleet__ChangeMove *command)
+static void note_installation(struct registry *registry, const Fleet__ChangeMove *command,
+                              const char *home_id, const struct move_group *group)
 {
-    _cleanup_(move_group_done) struct move_group group = {0};
-    struct registry_move *undone =
-        (struct registry_move *)registry_restore_of(registry, command->unit, command->kept_id);
-    struct err err = {0};
-    const int r = check_restore(registry, command, &group, &err);
-    const char *home_id;
+    struct registry_move *undone = find_record(registry, command->unit, command->kept_id, command->to);
 
-    if (r < 0)
-        return registry_refuse(registry, r, "%s", err.text);
-    registry->version++;
-    if (registry_restore_of(registry, command->unit, command->restore_id) != NULL)
-        return 0;
-    home_id = registry_recorded_home(registry, command->unit)->machine_id;
     if (command->kept_id != 0)
         registry_note(registry, EVENT_DATA_RESTORED, command->unit, command->to,
                       "the restore %" PRIu64 " has undone the restore %" PRIu64, command->restore_id,
@@ -113,11 +116,29 @@ int registry_apply_restore(struct registry *registry, const Fleet__ChangeMove *c
     else
         registry_note(registry, EVENT_DATA_RESTORED, command->unit, command->to, "by the restore %" PRIu64,
                       command->restore_id);
-    if (undone != NULL && streq(undone->from, command->to))
-        shrink(registry, undone, &group.directories);
-    outdate_mirrors(registry, home_id, &group, command->restore_id);
+    if (undone != NULL)
+        shrink(registry, undone, &group->directories);
+    outdate_mirrors(registry, home_id, group, command->restore_id);
+}
+
+int registry_apply_restore(struct registry *registry, const Fleet__ChangeMove *command)
+{
+    _cleanup_(move_group_done) struct move_group group = {0};
+    struct err err = {0};
+    const int r = check_restore(registry, command, &group, &err);
+    const char *keeper_id;
+
+    if (r < 0)
+        return registry_refuse(registry, r, "%s", err.text);
+    registry->version++;
+    keeper_id =
+        command->kept_on_target ? command->to : registry_recorded_home(registry, command->unit)->machine_id;
+    if (find_record(registry, command->unit, command->restore_id, keeper_id) != NULL)
+        return 0;
+    if (!command->kept_on_target)
+        note_installation(registry, command, keeper_id, &group);
     if (command->n_directories > 0)
-        add_record(registry, command, home_id, &group);
+        add_record(registry, command, keeper_id, &group);
     for (size_t i = 0; i < group.units.count; i++)
         strlist_add(&registry->changes.units, group.units.items[i]);
     return 0;

@@ -519,6 +519,17 @@ static void test_a_restore_is_recorded_once_with_its_machine(void **state)
     assert_has(world, "\"restores\":[{\"id\":" SECOND_ID ",\"machineID\":\"" ID_B "\"}]");
 }
 
+static void test_a_restore_has_a_record_for_each_keeper(void **state)
+{
+    struct world *world = begin_with_restore(state);
+
+    ask(world, "POST", V1 "/restores", RESTORE(SECOND_ID, ID_B, KEPT ",\"keptOnTarget\":true"));
+    ask(world, "POST", V1 "/restores", RESTORE(SECOND_ID, ID_B, KEPT));
+    ask(world, "GET", V1 "/data", NULL);
+    assert_has(world, "{\"id\":" SECOND_ID ",\"machineID\":\"" ID_B "\"},{\"id\":" SECOND_ID
+                      ",\"machineID\":\"" ID_A "\"}]");
+}
+
 static void test_a_dry_run_asks_the_machines_and_forgets_nothing(void **state)
 {
     struct world *world = begin_with_restore(state);
@@ -816,6 +827,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_move_says_that_the_old_home_is_gone, world_setup_newest,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_restore_is_recorded_once_with_its_machine, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_restore_has_a_record_for_each_keeper, world_setup_newest,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_dry_run_asks_the_machines_and_forgets_nothing,
                                         world_setup_newest, world_teardown),
