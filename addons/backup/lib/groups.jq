@@ -41,11 +41,15 @@ def named_machine($in):
 def moves_first($in):
     $in.options.machine == null and .state == "ready" and .keeper != .home and (.keeper | machine($in).state) == "ready";
 
+# Without a home to move from, only the user can give up the directories that the restore has not kept.
+def is_stranded($in): .keeper and $in.options.machine == null and .state != "ready";
+
 # Gives each group its "target". Groups of lost homes are spread, above all the instances of one template.
 def with_targets($in):
     reduce .[] as $group ([];
         . as $earlier | ($in.data + [.[] | .members[] + {machineID: .target}]) as $data
         | (if $in.options.machine then named_machine($in)
+           elif $group | is_stranded($in) then null
            elif $group | moves_first($in) then $group.keeper
            elif $group.state == "ready" then $group.home
            else $in.machines | map(select(.machine as $id | $group | any(.fitting[]; . == $id) and rivals($data; $id) == []))
@@ -101,6 +105,7 @@ def distant_keeper($in):
 def group_errors($in):
     .target as $target
     | (select(any(.members[]; .name | IN($in.source[]))) | "--from=\($in.options.from) must not change, but the restore includes \(names)."),
+      (select(is_stranded($in)) | distant_keeper($in)),
       dangers($in),
       if .keeper and $target != .keeper and (has_data | not) then distant_keeper($in)
       elif $target == null then
