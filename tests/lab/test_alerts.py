@@ -249,7 +249,7 @@ def test_lost_writes(cluster: Cluster) -> None:
     cluster.ctl(mirror, "stop", "db.service")
     cluster.ctl(mirror, "move", "--mirror", "db.service")
     receiver.wait(f"from {mirror.name} to its mirror; the writes of at most")
-    receiver.wait(f"-* on {home.name}, so look at all 2 copies first")
+    receiver.wait("clean deletes all 2 copies")
     assert sum(request["body"].count("has failed over") for request in receiver.requests("/hook")) == 2
 
     receiver.host.write("/root/received", "")

@@ -71,14 +71,15 @@ static bool has_old_copy(const struct registry *registry, const struct registry_
     return move->phase == MOVE_DONE && (!move_swaps_roles(move) || move->reason[0] != '\0');
 }
 
-/* Names the further copies that "clean --what=moved" deletes with 'best'. A long reason is cut, so their
- * number comes first. */
+/* Names the further copies that "clean --what=moved" deletes with 'best'. A long reason loses its middle. So
+ * if they do not fit, it begins with their number and the command that lists them. */
 static void add_other_copies(const struct scheduler *scheduler, const char *unit,
                              const struct registry_move *best, struct strbuf *reason)
 {
     const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
                                                  registry_mirrors(scheduler->registry)};
     _cleanup_(strbuf_done) struct strbuf others = {0};
+    _cleanup_(freep) char *list = NULL, *command = NULL, *rest = NULL;
     size_t count = 1;
 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
@@ -89,9 +90,17 @@ static void add_other_copies(const struct scheduler *scheduler, const char *unit
                 strbuf_addf(&others, "%s.fleet-move-%" PRIu64 "-* on %s%s", count++ > 1 ? ", " : "",
                             move_work_id(move), scheduler_hostname(scheduler, move_keeper(move)),
                             move->kind == MOVE_RESTORE ? " (from before a restore)" : "");
-    if (count > 1)
-        strbuf_addf(reason, "; clean deletes all %zu copies (--dry-run lists them), so look also at %s",
-                    count, others.text);
+    if (count == 1)
+        return;
+    list = xasprintf("; clean deletes all %zu copies (--dry-run lists them), so look also at %s", count,
+                     others.text);
+    if (reason->size + strlen(list) <= PROBLEM_REASON_MAX) {
+        strbuf_add(reason, list);
+        return;
+    }
+    command = problem_advice("fleetctl clean --what=moved --dry-run %s", unit);
+    rest = strbuf_take(reason);
+    strbuf_addf(reason, "clean deletes all %zu copies (to list them: %s); %s", count, command, rest);
 }
 
 /* A user who follows only the advice must not delete the best copy. Returns the advice; NULL: the usual one.

@@ -681,6 +681,14 @@ static void test_the_warning_lists_all_that_clean_deletes(void **state)
     pass(15000);
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "all 3 copies");
     assert_null(strstr(problem(PROBLEM_OLD_DATA_KEPT), "1800000000001"));
+
+    for (uint64_t id = 1800000000003; id <= 1800000000007; id++)
+        user_restores(id, 0);
+    pass(15000);
+    assert_true(str_has_prefix(
+        problem(PROBLEM_OLD_DATA_KEPT),
+        "clean deletes all 8 copies (to list them: fleetctl clean --what=moved --dry-run db.service); "));
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "--undo=1800000000007");
 }
 
 static void test_a_copy_on_a_lost_machine_is_not_for_clean(void **state)
