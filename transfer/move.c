@@ -29,7 +29,7 @@
 
 /* The fields of HostRequest and MoveTask with these names. */
 struct options {
-    bool refuses_setuid, forces, is_dry_run;
+    bool refuses_setuid, forces, is_dry_run, needs_both_slots;
     uint64_t mirror_id, tag, generation;
     struct strlist units, needs, lacking;
 };
@@ -44,17 +44,24 @@ static void options_done(struct options *options)
 static bool options_read(struct options *options, int argc, char **argv)
 {
     static const struct option known[] = {
-        {"refuse-setuid", no_argument, NULL, 's'},    {"force", no_argument, NULL, 'f'},
-        {"dry-run", no_argument, NULL, 'd'},          {"unit", required_argument, NULL, 'u'},
-        {"need", required_argument, NULL, 'n'},       {"lacking", required_argument, NULL, 'l'},
-        {"mirror", required_argument, NULL, 'm'},     {"tag", required_argument, NULL, 't'},
-        {"generation", required_argument, NULL, 'g'}, {0},
+        {"refuse-setuid", no_argument, NULL, 's'},
+        {"force", no_argument, NULL, 'f'},
+        {"dry-run", no_argument, NULL, 'd'},
+        {"unit", required_argument, NULL, 'u'},
+        {"need", required_argument, NULL, 'n'},
+        {"lacking", required_argument, NULL, 'l'},
+        {"mirror", required_argument, NULL, 'm'},
+        {"tag", required_argument, NULL, 't'},
+        {"generation", required_argument, NULL, 'g'},
+        {"both-slots", no_argument, NULL, 'b'},
+        {0},
     };
 
     for (;;)
         switch (getopt_long(argc, argv, "", known, NULL)) {
         case 's': options->refuses_setuid = true; break;
         case 'f': options->forces = true; break;
+        case 'b': options->needs_both_slots = true; break;
         case 'd': options->is_dry_run = true; break;
         case 'u': strlist_add(&options->units, optarg); break;
         case 'n': strlist_add(&options->needs, optarg); break;
@@ -233,6 +240,7 @@ static int run_command(int argc, char **argv)
             (struct site){words[FIRST_NAME + i], id, i < required, options.refuses_setuid, .parent = -1};
         sites[i].units = &options.units;
         sites[i].mirror_id = options.mirror_id;
+        sites[i].needs_both_slots = options.needs_both_slots;
         sites[i].home_lacks_data = strlist_has(&options.lacking, sites[i].name);
         if (!state_directory_is_valid(sites[i].name))
             r = err_set(&err, -EINVAL, "\"%.64s\" is not a state directory", sites[i].name);

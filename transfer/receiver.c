@@ -7,6 +7,7 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
@@ -19,6 +20,8 @@
 #include "transfer/trees/local_copy.h"
 #include "transfer/trees/path_list.h"
 
+#define MEASURED_MAX (UINT64_C(1) << 50) /* No disk has it, and sums of it do not overflow. */
+
 struct receiver {
     struct site *sites, *site;
     size_t count;
@@ -26,6 +29,7 @@ struct receiver {
     int work, copy;
     uint64_t *digest; /* NULL: this is no listed round. It lacks the listed paths until they are complete. */
     struct strlist listed;
+    uint64_t site_bytes, earlier_bytes; /* As measured: of the present site, and of all sites before it. */
 };
 
 static void receiver_done(struct receiver *r)
@@ -76,6 +80,8 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
         return -EPERM;
     receiver_done(r);
     r->site = site;
+    r->earlier_bytes = MIN(r->earlier_bytes + r->site_bytes, MEASURED_MAX);
+    r->site_bytes = 0;
     r->work = site_open_target(site, is_private, err);
     if (r->work < 0)
         return r->work;
@@ -133,10 +139,13 @@ static int delete_listed(const struct receiver *r, uint64_t size, struct err *er
     return result;
 }
 
-static int measure(const struct receiver *r, uint64_t size, struct err *err)
+static int measure(struct receiver *r, uint64_t size, struct err *err)
 {
     _cleanup_(scan_done) struct scan scan = {.only = listed_paths(r)};
 
+    r->site_bytes = size = MIN(size, MEASURED_MAX);
+    if (r->site->needs_both_slots)
+        size += r->earlier_bytes + r->site_bytes;
     return local_copy_check_space(r->copy, size, &scan, err)
                ?: scan.count == 0 ? COPY_EMPTY
               : scan.has_links    ? COPY_HAS_LINKS

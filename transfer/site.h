@@ -37,6 +37,7 @@ struct site {
     const struct strlist *backlog; /* A round sends only these paths (path_list.h); NULL: it compares all. */
     bool is_vouched;               /* The home knows that only its units have removed files (condition.h). */
     bool is_complete;              /* The receiver has all of it. */
+    bool needs_both_slots;         /* MoveTask.needs_both_slots */
 
     const struct strlist *mountpoints; /* From site_ask_mountpoints(); NULL: each search asks Podman. */
 

@@ -94,6 +94,7 @@ struct effect {
     uint8_t *records; /* SERVICES: an encoded ServiceRecords message. */
     size_t records_size;
     uint64_t move_id, move_tag, move_generation;
+    bool move_needs_both_slots;
     unsigned move_task; /* protocol/move_task.h */
     int priority;       /* LOG: the syslog level. */
     enum scheduler_news news;

@@ -97,6 +97,7 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     registry_fill_move_query(registry, move, &task, &query);
     task.tag = effect->move_tag;
     task.generation = effect->move_generation;
+    task.needs_both_slots = effect->move_needs_both_slots;
     task.forces = forces(registry, move, effect->move_task);
     if (effect->move_task == MOVE_TASK_CHECK_TARGET ||
         (effect->move_task == MOVE_TASK_RECEIVE && move->phase == MOVE_COPYING))

@@ -311,18 +311,21 @@ static enum grievance grievance_of(const struct mirror_run *run)
     return run->copy.lacks_space ? GRIEVANCE_FULL : GRIEVANCE_AVOIDED;
 }
 
-/* Whether the other machine is likely to do better. */
-static bool is_remedy(const struct scheduler *scheduler, enum grievance grievance, const char *unit,
+/* Whether the other machine is likely to do better. Any local user can fill a disk, so that must not send the
+ * data to a less trusted machine. */
+static bool is_remedy(const struct scheduler *scheduler, const struct mirror_run *run, const char *unit,
                       const char *machine_id)
 {
-    const bool is_refused = was_refused(scheduler, unit, machine_id);
+    const bool is_refused = was_refused(scheduler, unit, machine_id),
+               is_trusted = registry_trusts_machine(scheduler->registry, machine_id),
+               keeps_trust = is_trusted || !registry_trusts_machine(scheduler->registry, run->to);
 
-    switch (grievance) {
+    switch (grievance_of(run)) {
     case GRIEVANCE_SILENT:
     case GRIEVANCE_MISFIT: break;
     case GRIEVANCE_CANNOT_RUN: return !is_refused;
-    case GRIEVANCE_FULL: return !is_refused && !has_low_disk(scheduler, machine_id);
-    case GRIEVANCE_AVOIDED: return !is_refused && registry_trusts_machine(scheduler->registry, machine_id);
+    case GRIEVANCE_FULL: return !is_refused && keeps_trust && !has_low_disk(scheduler, machine_id);
+    case GRIEVANCE_AVOIDED: return !is_refused && is_trusted;
     }
     return true;
 }
@@ -347,13 +350,30 @@ static void replace(struct scheduler *scheduler, const struct registry_move *mir
         describe_grievance(run, grievance, scheduler_hostname(scheduler, mirror->to));
 
     run->search_ms = scheduler->now_ms + SEARCH_MS;
-    if (machine_id == NULL || !is_remedy(scheduler, grievance, unit, machine_id) ||
+    if (machine_id == NULL || !is_remedy(scheduler, run, unit, machine_id) ||
         !mirror_propose_machine(scheduler, unit, machine_id, reason, out))
         return;
     if (grievance == GRIEVANCE_CANNOT_RUN)
         mirror_avoid_machine(scheduler, unit, mirror->to);
     if (grievance == GRIEVANCE_FULL)
         avoid_for(scheduler, unit, mirror->to, FULL_REFUSAL_MS);
+}
+
+bool mirror_replaces_full_one(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    const char *unit = mirror_owner(scheduler->registry, mirror)->name;
+
+    for (const struct registry_move *old = registry_mirrors(scheduler->registry); old != NULL;
+         old = old->next) {
+        const struct mirror_run *run = mirror_run_find(scheduler, old);
+
+        if (old->phase != MOVE_REPLACED || !strlist_has(&old->group.units, unit))
+            continue;
+        if (run != NULL && run->copy.is_current ? run->copy.lacks_space
+                                                : was_refused(scheduler, unit, old->to))
+            return true;
+    }
+    return false;
 }
 
 /* After a move to the mirror, the old home removes its volumes, which a preparation would create. */
@@ -392,6 +412,9 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
         return;
     }
     run->doubted_ms = run->doubted_ms ?: scheduler->now_ms;
+    if (grievance_of(run) == GRIEVANCE_FULL && run->job == MIRROR_ROUND)
+        return; /* The lack is that of an earlier round. This one may have the space, however long it takes.
+                 */
     if (attempt_can_ask(scheduler, mirror->from) && scheduler->now_ms >= run->search_ms &&
         registry_move_of(scheduler->registry, move_unit(mirror)) == NULL &&
         (is_removed || (is_avoided && run->copy.is_current) || machine->lost_confirmed ||

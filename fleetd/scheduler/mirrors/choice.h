@@ -21,3 +21,6 @@ void mirror_end_preparations(struct scheduler *scheduler, struct mirror_run *run
 
 /* Makes a machine on which the unit has failed the last choice for its mirror, for one hour. */
 void mirror_avoid_machine(struct scheduler *scheduler, const char *unit, const char *machine_id);
+
+/* Whether the mirror is to take over from one without space. It must have an owner. */
+bool mirror_replaces_full_one(const struct scheduler *scheduler, const struct registry_move *mirror);

@@ -181,6 +181,7 @@ static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
         run->retry_ms = s.scheduler->now_ms + FIRST_RETRY_MS;
     }
     set_tag(s, run);
+    run->attempt.needs_both_slots = !run->copy.exists && mirror_replaces_full_one(s.scheduler, s.move);
     return r == 0 ? MIRROR_ROUND : MIRROR_IDLE;
 }
 

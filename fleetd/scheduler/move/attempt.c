@@ -26,6 +26,7 @@ static bool run_task(struct attempt_step s, struct attempt_task *task, const cha
     effect->move_task = kind;
     effect->move_tag = s.attempt->tag;
     effect->move_generation = s.attempt->generation;
+    effect->move_needs_both_slots = s.attempt->needs_both_slots;
     effect->text = xasprintf("move-%" PRIu64 "-%" PRIu64, s.scheduler->term, s.attempt->target.request);
     return false;
 }

@@ -31,6 +31,7 @@ struct attempt {
     struct attempt_task poll;
     uint64_t begin_ms, polled_ms, failed_ms, copied_ms; /* 0: not yet. */
     uint64_t tag, generation;                           /* As in MoveTask. */
+    bool needs_both_slots;                              /* The same. */
     struct move_progress progress;
 };
 

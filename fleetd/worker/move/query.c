@@ -73,6 +73,8 @@ static void make_command(const Fleet__HostRequest *request, struct strlist *argv
         strlist_add(argv, "--refuse-setuid");
     if (task->forces)
         strlist_add(argv, "--force");
+    if (task->needs_both_slots)
+        strlist_add(argv, "--both-slots");
     if (request->is_dry_run)
         strlist_add(argv, "--dry-run");
     if (task->mirror_id != 0) {

@@ -52,6 +52,7 @@ struct lab {
         unsigned asked[MOVE_TASK_COUNT];
         bool has_empty_copies, has_lost_kept_copy;
         bool lacks_space;
+        unsigned rounds_for_both_slots;
         bool cannot_start; /* Its services fail. */
         enum data_condition condition;
         uint64_t writes; /* They change the digest of its data. */
@@ -86,6 +87,7 @@ static inline void on_task(const struct effect *effect)
 
     assert_true(lab.open_count < OPEN_MAX);
     h->asked[effect->move_task]++;
+    h->rounds_for_both_slots += is_round && effect->move_needs_both_slots;
     lab.open[lab.open_count++] =
         (struct open_task){effect->request,
                            effect->move_id,

@@ -249,6 +249,42 @@ static void test_a_mirror_without_space_moves_and_keeps_its_copy_meanwhile(void 
     pass(45000);
     assert_string_equal(records(), "mc");
     assert_true(would_fail_over());
+    assert_int_equal(host("b")->rounds_for_both_slots, 0);
+    assert_int_equal(host("c")->rounds_for_both_slots, 1);
+}
+
+static void trust(const char *name)
+{
+    Fleet__MachineChange change = FLEET__MACHINE_CHANGE__INIT;
+
+    change.machine_id = machine_of(w, name)->id;
+    change.trusted = true;
+    change_machine(w, &change);
+}
+
+static void test_a_full_disk_sends_no_data_to_a_less_trusted_machine(void **state)
+{
+    begin(MANUAL);
+    trust("a");
+    trust("b");
+    cluster_sets(w, "host_role", "none");
+    is_full("b", true);
+    pass(300000);
+    assert_string_equal(records(), "mb");
+    trust("c");
+    pass(30000);
+    assert_string_equal(records(), "mc");
+}
+
+static void test_a_long_round_after_a_lack_of_space_keeps_its_mirror(void **state)
+{
+    begin(MANUAL);
+    is_full("b", true);
+    pass(20000);
+    is_full("b", false);
+    host("b")->delay_ms[MOVE_TASK_RECEIVE_ROUND] = 120000;
+    pass(200000);
+    assert_string_equal(records(), "mb");
 }
 
 static void test_a_mirror_stays_for_other_failures_and_avoids_a_low_disk(void **state)
@@ -924,6 +960,8 @@ int main(void)
         TEST(test_failed_rounds_back_off_and_are_a_problem),
         TEST(test_a_mirror_without_space_moves_and_keeps_its_copy_meanwhile),
         TEST(test_a_mirror_stays_for_other_failures_and_avoids_a_low_disk),
+        TEST(test_a_full_disk_sends_no_data_to_a_less_trusted_machine),
+        TEST(test_a_long_round_after_a_lack_of_space_keeps_its_mirror),
         TEST(test_a_mirror_returns_if_the_other_machine_is_full_too),
         TEST(test_a_low_disk_names_its_uses_and_a_remedy),
         TEST(test_slow_rounds_are_one_problem),
