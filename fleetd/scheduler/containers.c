@@ -30,8 +30,8 @@ void pod_list_units(const struct registry *registry, const struct registry_unit 
 }
 
 /* A rollback to any revision of the history finds its image on the machine, unless the disk was low. */
-static void add_kept_images(const struct registry_unit *owner, const char *machine_id,
-                            struct share_container *lists)
+static void add_kept_images(const struct registry *registry, const struct registry_unit *owner,
+                            const char *machine_id, struct share_container *lists)
 {
     _cleanup_(strlist_done) struct strlist firm = {0};
     struct strlist *kept = &lists->kept_images;
@@ -45,7 +45,7 @@ static void add_kept_images(const struct registry_unit *owner, const char *machi
 
         if (digest[0] != '\0' && !strlist_has(kept, digest))
             strlist_add(kept, digest);
-        if (!rank_yields_to_disk(revision_rank(owner, &owner->revisions[i])))
+        if (!rank_yields_to_disk(revision_rank(registry, owner, &owner->revisions[i])))
             strlist_add(&firm, digest);
     }
     for (size_t i = 0; i < kept->count; i++)
@@ -70,7 +70,7 @@ void share_container_fill(const struct registry *registry, const char *machine_i
     host_names_list(registry, unit, content, &lists->needed_hosts);
     ret->needed_hosts = lists->needed_hosts.items;
     ret->n_needed_hosts = lists->needed_hosts.count;
-    add_kept_images(registry_history_owner(registry, unit), machine_id, lists);
+    add_kept_images(registry, registry_history_owner(registry, unit), machine_id, lists);
     ret->kept_images = lists->kept_images.items;
     ret->n_kept_images = lists->kept_images.count;
     ret->old_images = lists->old_images.items;

@@ -3,13 +3,15 @@
 
 #include "raftstore/registry/revision_ranks.h"
 
+#include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/revisions.h"
 
-enum revision_rank revision_rank(const struct registry_unit *unit, const struct registry_revision *revision)
+enum revision_rank revision_rank(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *revision)
 {
     if (revision == registry_newest_revision(unit) || revision == registry_last_healthy(unit))
         return RANK_NEEDED;
-    if (revision != registry_revision_before(unit))
-        return RANK_HISTORY;
-    return registry_rollout(unit) != NULL ? RANK_NEEDED : RANK_WAY_BACK;
+    if (revision == registry_revision_before(unit))
+        return registry_rollout(unit) != NULL ? RANK_NEEDED : RANK_WAY_BACK;
+    return revision == undo_way_back(registry, unit) ? RANK_WAY_BACK : RANK_HISTORY;
 }

@@ -9,11 +9,13 @@
 enum revision_rank {
     RANK_UNUSED, /* For a file or an image that no revision has. */
     RANK_HISTORY,
-    RANK_WAY_BACK, /* A rollback returns to it. It yields only to the user's file_store_size. */
+    RANK_WAY_BACK, /* The unit's or its application's rollback returns to it. Only file_store_size drops it.
+                    */
     RANK_NEEDED,   /* The newest and the last healthy revision, and the one to which a rollout may return. */
 };
 
-enum revision_rank revision_rank(const struct registry_unit *unit, const struct registry_revision *revision);
+enum revision_rank revision_rank(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *revision);
 
 static inline bool rank_yields_to_disk(enum revision_rank rank)
 {

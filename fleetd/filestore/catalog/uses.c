@@ -38,7 +38,8 @@ static void note(struct used_manifest **all, const struct registry_unit *unit,
         used->wall_ms = wall_ms;
 }
 
-static void note_unit(struct used_manifest **all, const struct registry_unit *unit)
+static void note_unit(struct used_manifest **all, const struct registry *registry,
+                      const struct registry_unit *unit)
 {
     note(all, unit, unit->content, RANK_NEEDED, 0);
     for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
@@ -47,7 +48,7 @@ static void note_unit(struct used_manifest **all, const struct registry_unit *un
     for (size_t i = 0; i < unit->revision_count; i++) {
         const struct registry_revision *revision = &unit->revisions[i];
 
-        note(all, unit, revision->content, revision_rank(unit, revision), revision->wall_ms);
+        note(all, unit, revision->content, revision_rank(registry, unit, revision), revision->wall_ms);
     }
 }
 
@@ -58,7 +59,7 @@ void file_uses_visit(const struct registry *registry, void (*visit)(const struct
     struct used_manifest *all = NULL;
 
     REGISTRY_FOREACH (unit, registry, INDEX_WITH_FILES, "")
-        note_unit(&all, unit);
+        note_unit(&all, registry, unit);
     for (const struct used_manifest *used = all; used != NULL; used = used->hh.next) {
         struct file_use use = {.unit = used->unit, .rank = used->rank, .wall_ms = used->wall_ms};
 

@@ -183,6 +183,31 @@ bool undo_has_misfit(const struct registry *registry, const struct registry_rele
     return false;
 }
 
+const struct registry_revision *undo_way_back(const struct registry *registry,
+                                              const struct registry_unit *unit)
+{
+    const struct registry_release *release;
+    const struct release_list *list;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(unit->set, id);
+    list = registry_releases(registry, id);
+    if (list == NULL)
+        return NULL;
+    for (unsigned number = release_list_newest(list)->number;
+         (release = release_in_effect(list, number)) != NULL; number = release->number - 1) {
+        const struct release_unit *entry = name_map_get(&release->units, unit->name);
+        struct undo_unit choice;
+
+        if (entry == NULL)
+            continue;
+        choice = undo_unit_of(registry, release, entry);
+        if (choice.fate == UNDO_GOES_BACK)
+            return registry_revision(unit, choice.to);
+    }
+    return NULL;
+}
+
 /* ---- the application ---- */
 
 /* Sets the units of an undo that has its numbers. */

@@ -67,3 +67,8 @@ bool undo_has_misfit(const struct registry *registry, const struct registry_rele
 /* What becomes of one unit if only this release is undone. */
 struct undo_unit undo_unit_of(const struct registry *registry, const struct registry_release *release,
                               const struct release_unit *entry);
+
+/* The revision that the unit gets by the next rollback of its application that changes it; NULL: none does.
+ */
+const struct registry_revision *undo_way_back(const struct registry *registry,
+                                              const struct registry_unit *unit);

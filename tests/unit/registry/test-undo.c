@@ -14,6 +14,7 @@
 #include "protocol/message.h"
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/releases/verdict.h"
+#include "raftstore/registry/revision_ranks.h"
 
 #define SHOP    1u
 #define SHOP_ID "1"
@@ -462,11 +463,35 @@ static void test_a_release_that_arrives_meanwhile_refuses_the_rollback(void **st
     }
 }
 
+static void test_a_low_disk_spares_what_the_rollback_chooses(void **state)
+{
+    static const struct {
+        const char *story;
+        unsigned way_back, history; /* Revisions of unit a. */
+    } rows[] = {
+        {"apply a1; apply a2; apply a3", 2, 1},
+        {"apply a1; apply a2; apply a3; apply a4; undo", 2, 1},
+        {"apply a1; apply a2; begin a3; apply a4", 3, 1},
+        {"apply a1 b1; apply a2; apply a3; apply a4; undo; apply b2", 2, 1},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(registry_freep) struct registry *registry = tell(rows[i].story);
+        const struct registry_unit *unit = registry_unit(registry, "a.service");
+
+        assert_false(
+            rank_yields_to_disk(revision_rank(registry, unit, registry_revision(unit, rows[i].way_back))));
+        assert_int_equal(revision_rank(registry, unit, registry_revision(unit, rows[i].history)),
+                         RANK_HISTORY);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_choices),
         cmocka_unit_test(test_verdicts),
+        cmocka_unit_test(test_a_low_disk_spares_what_the_rollback_chooses),
         cmocka_unit_test(test_the_record_follows_its_application),
         cmocka_unit_test(test_the_record_is_bounded),
         cmocka_unit_test(test_a_release_that_arrives_meanwhile_refuses_the_rollback),
