@@ -29,7 +29,8 @@ void pod_list_units(const struct registry *registry, const struct registry_unit 
     strlist_add(ret, pod->name);
 }
 
-/* A rollback to any revision of the history finds its image on the machine, unless the disk was low. */
+/* A rollback to any revision of the history finds its image on the machine, unless the disk was low. An image
+ * without a digest is named by the hash of its unit file, and is kept only if its revision does not yield. */
 static void add_kept_images(const struct registry *registry, const struct registry_unit *owner,
                             const char *machine_id, struct share_container *lists)
 {
@@ -42,10 +43,13 @@ static void add_kept_images(const struct registry *registry, const struct regist
         const char *digest = r->quadlet != NULL && r->quadlet->image_kind == QUADLET_IMAGE_DIGEST
                                  ? strchr(r->quadlet->image, '@') + 1
                                  : registry_digest_on(content, r, machine_id);
+        const bool is_firm = !rank_yields_to_disk(revision_rank(registry, owner, &owner->revisions[i]));
 
+        if (is_firm && r->quadlet != NULL && quadlet_lacks_digest(r->quadlet))
+            digest = content->hash;
         if (digest[0] != '\0' && !strlist_has(kept, digest))
             strlist_add(kept, digest);
-        if (!rank_yields_to_disk(revision_rank(registry, owner, &owner->revisions[i])))
+        if (is_firm)
             strlist_add(&firm, digest);
     }
     for (size_t i = 0; i < kept->count; i++)

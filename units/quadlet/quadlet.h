@@ -95,3 +95,9 @@ bool quadlet_may_create_devices(const struct quadlet *quadlet); /* NULL: false. 
  * 'quadlet' may be NULL. */
 bool quadlet_has_tag(const struct quadlet *quadlet);
 bool quadlet_pulls(const struct quadlet *quadlet);
+
+/* Whether hosts pull or load an image for it of which the cluster never knows a digest. */
+static inline bool quadlet_lacks_digest(const struct quadlet *quadlet)
+{
+    return quadlet->image_kind == QUADLET_IMAGE_ARCHIVE || quadlet->image_kind == QUADLET_IMAGE_VARYING;
+}

@@ -134,6 +134,26 @@ void owned_note_pull(struct agent *agent, const struct image *image, const char 
         log_warn("%s: the image may stay on this host when no unit needs it any more", err.text);
 }
 
+void owned_note_revision(struct agent *agent, const char *id, const char *hash)
+{
+    struct owned_thing *thing = find(agent, OWNED_IMAGE, id);
+    struct err err = {0};
+
+    if (thing == NULL || strlist_has(&thing->names, hash))
+        return;
+    strlist_add(&thing->names, hash);
+    if (save(agent, thing, &err) < 0)
+        log_warn("%s: a rollback may have to load the image again", err.text);
+}
+
+const char *owned_image_of_revision(const struct agent *agent, const char *hash)
+{
+    for (const struct owned_thing *thing = agent->podman.owned; thing != NULL; thing = thing->next)
+        if (!thing->is_leaving && strlist_has(&thing->names, hash))
+            return thing->token + strlen(OWNED_IMAGE);
+    return NULL;
+}
+
 void owned_forget(struct agent *agent, struct owned_thing *thing)
 {
     podman_file_remove(agent->podman.owned_directory, thing->token);

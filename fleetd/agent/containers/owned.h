@@ -2,7 +2,7 @@
 /* The images that fleet has pulled to this host, and the Podman secrets and the networks of restricted units
  * that it has made. Nothing else is ever removed (sweep.h). The list is on disk, so it outlives fleetd and a
  * reboot: each thing has a file with the name of its token, such as "image=ID" or "secret=NAME". An image's
- * file has its tags and digests. */
+ * file has its tags and digests, or the hashes of the unit files that have used it. */
 #pragma once
 
 #include "fleetd/agent/containers/image.h"
@@ -22,7 +22,7 @@ enum owned_use { OWNED_UNUSED, OWNED_HISTORY, OWNED_NEEDED };
 
 struct owned_thing {
     char *token;
-    struct strlist names;    /* Of an image: the tags that fleet's pulls have given it, and its digests. */
+    struct strlist names;    /* Of an image: its tags from fleet's pulls, its digests, and its unit files. */
     uint64_t due_ms;         /* When to remove it; 0: it is in use. */
     bool is_history;         /* Only old revisions use it. */
     uint64_t pulled_wall_ms; /* Of an image. */
@@ -42,6 +42,10 @@ int owned_add_network(struct agent *agent, const char *name, struct err *err);
 
 /* After a pull. 'listing' is from before it. An image that the host already had is not fleet's. */
 void owned_note_pull(struct agent *agent, const struct image *image, const char *listing);
+
+/* The unit file with this hash has used the image, which has no digest that the leader knows. */
+void owned_note_revision(struct agent *agent, const char *id, const char *hash);
+const char *owned_image_of_revision(const struct agent *agent, const char *hash); /* An id, or NULL. */
 
 void owned_forget(struct agent *agent, struct owned_thing *thing);
 

@@ -182,8 +182,12 @@ static enum prepare_result load_archive(struct preparation *p, struct container_
     _cleanup_(freep) char *anchored = quadlet_anchor_paths(&option), *present = present_image(p),
                           *source = written_unit_expand(anchored != NULL ? anchored : image,
                                                         directory != NULL ? "Y" : "", &directory);
+    /* Only an archive among the unit's files is the same whenever the unit file is. */
+    const char *kept = directory != NULL && strstr(source, directory) != NULL
+                           ? owned_image_of_revision(p->agent, p->assignment->hash)
+                           : NULL;
     const enum prepare_result result =
-        get(p, state, (struct image_request){.local = present, .source = source});
+        get(p, state, (struct image_request){.local = present ?: kept, .source = source});
 
     state->image_name = xasprintf("sha256:%s", state->image.id);
     return result;
@@ -215,6 +219,11 @@ static void note_exposed_ports(struct preparation *p, const struct image *image)
         container_use(p, i < EXPOSED_PORTS_MAX ? NOTE_EXPOSED : NOTE_UNSERVED, ports.items[i]);
 }
 
+static bool is_unit_hash(const char *text)
+{
+    return strlen(text) == UNIT_HASH_SIZE - 1 && text[strspn(text, "0123456789abcdef")] == '\0';
+}
+
 enum prepare_result container_get_image(struct preparation *p, struct container_state *state)
 {
     const Fleet__ShareUnit *share = p->assignment;
@@ -223,7 +232,7 @@ enum prepare_result container_get_image(struct preparation *p, struct container_
     enum prepare_result result;
 
     for (size_t i = 0; i < share->n_kept_images; i++)
-        if (quadlet_digest_is_valid(share->kept_images[i]))
+        if (quadlet_digest_is_valid(share->kept_images[i]) || is_unit_hash(share->kept_images[i]))
             container_use(p, strlist_has(&old, share->kept_images[i]) ? OLD_DIGEST : KEPT_DIGEST,
                           share->kept_images[i]);
     free(TAKE_PTR(state->image_name));
@@ -231,6 +240,8 @@ enum prepare_result container_get_image(struct preparation *p, struct container_
     if (result != PREPARE_DONE || state->image.id[0] == '\0')
         return result;
     container_use(p, OWNED_IMAGE, state->image.id);
+    if (quadlet_lacks_digest(p->requirements->quadlet))
+        owned_note_revision(p->agent, state->image.id, share->hash);
     note_exposed_ports(p, &state->image);
     if (!p->requirements->job.ends)
         image_uncovered_volumes(&state->image, p->requirements->quadlet, p->file, &uncovered);

@@ -625,6 +625,17 @@ static void only_what_fleet_has_pulled_is_its_own(void **state)
     assert_int_equal(owned_use_of(thing, &used), OWNED_HISTORY);
     strlist_add(&used, KEPT_DIGEST DIGEST);
     assert_int_equal(owned_use_of(thing, &used), OWNED_NEEDED);
+
+    strlist_done(&used);
+    strlist_add(&used, KEPT_DIGEST "c0ffee");
+    assert_int_equal(owned_use_of(thing, &used), OWNED_UNUSED);
+    assert_null(owned_image_of_revision(&agent, "c0ffee"));
+    owned_note_revision(&agent, ID_B, "c0ffee");
+    owned_done(&agent);
+    owned_load(&agent);
+    thing = agent.podman.owned;
+    assert_int_equal(owned_use_of(thing, &used), OWNED_NEEDED);
+    assert_string_equal(owned_image_of_revision(&agent, "c0ffee"), ID_B);
     owned_forget(&agent, thing);
     assert_int_equal(rmdir(directory), 0);
 }

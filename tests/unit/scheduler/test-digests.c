@@ -134,6 +134,23 @@ static void only_the_images_of_history_may_yield(void **state)
     world_done(&w);
 }
 
+static void an_image_without_a_digest_is_kept_by_its_unit_file(void **state)
+{
+#define ARCHIVE(name) \
+    "[Container]\nImage=oci-archive:/srv/" name "\n[X-Fleet-Quadlet]\nFile=web@.container\n" REPLICAS
+    _cleanup_(share_container_done) struct share_container lists = {0};
+    Fleet__ShareUnit share = FLEET__SHARE_UNIT__INIT;
+    struct world w;
+
+    begin(&w);
+    user_applies(&w, WEB, ARCHIVE("2.tar"));
+    share_container_fill(w.registry, "a", registry_unit(w.registry, "web@1.service"), newest(&w)->content,
+                         &lists, &share);
+    assert_true(strlist_has(&lists.kept_images, newest(&w)->content->hash));
+    assert_int_equal(share.n_old_images, 0);
+    world_done(&w);
+}
+
 static void repeated_reports_of_a_digest_get_few_shares(void **state)
 {
     struct world w;
@@ -481,6 +498,7 @@ int main(void)
         cmocka_unit_test(only_a_machine_of_the_unit_is_believed),
         cmocka_unit_test(a_rollout_resolves_ahead_and_a_rollback_has_the_old_digest),
         cmocka_unit_test(only_the_images_of_history_may_yield),
+        cmocka_unit_test(an_image_without_a_digest_is_kept_by_its_unit_file),
         cmocka_unit_test(repeated_reports_of_a_digest_get_few_shares),
         cmocka_unit_test(a_workers_digest_reaches_no_other_machine),
         cmocka_unit_test(two_workers_must_agree),
