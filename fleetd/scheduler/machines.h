@@ -79,7 +79,7 @@ struct host_health {
     uint64_t disk_free;   /* With 'disk_low': in bytes. */
     char full_disk[120];  /* This and the next one: as in HostHealth. */
     uint64_t full_disk_free;
-    char disk_uses[300], disk_advice[120]; /* For people; "": unknown. */
+    char disk_uses[300], disk_advice[240]; /* For people; "": unknown. */
     bool disk_uses_pending;
     bool private_ports;     /* The value of the setting that it follows. */
     bool all_ports;         /* That value is "all". */

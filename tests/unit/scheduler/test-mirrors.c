@@ -338,11 +338,13 @@ static void test_a_low_disk_names_its_uses_and_a_remedy(void **state)
         unsigned kind;
         const char *unit, *end, *advice;
     } rows[] = {
-        {DISK_USE_DATA, DB, ", 300M for the data of " DB, "fleetctl move " DB},
-        {DISK_USE_JOURNAL, "", ", 300M for the journal", "fleetctl ssh host-a journalctl --vacuum-size=100M"},
-        {DISK_USE_DATA, "x; reboot", "", "fleetctl ssh host-a df -h"},
-        {DISK_USE_KEPT, "", ", 300M for old data that is kept", "fleetctl ssh host-a df -h"},
-        {DISK_USE_KIND_COUNT, "", "", "fleetctl ssh host-a df -h"},
+        {DISK_USE_DATA, DB, ", 300M for the data of " DB,
+         "fleetctl drain --with-state host-a && fleetctl clean --what=moved " DB},
+        {DISK_USE_JOURNAL, "", ", 300M for the journal",
+         "fleetctl ssh host-a -- journalctl --vacuum-size=100M"},
+        {DISK_USE_DATA, "x; reboot", "", "fleetctl set file_store_size=450M"},
+        {DISK_USE_KEPT, "", ", 300M for old data that is kept", "fleetctl set file_store_size=450M"},
+        {DISK_USE_KIND_COUNT, "", "", "fleetctl set file_store_size=450M"},
     };
     Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
 
