@@ -29,6 +29,7 @@
 #include "transfer/rounds/freeze.h"
 #include "transfer/rounds/shadow.h"
 #include "transfer/site.h"
+#include "transfer/trees/local_copy.h"
 #include "transfer/trees/state_tree.h"
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
@@ -300,6 +301,7 @@ static int read_data(struct job *job, struct err *err)
     if (locks < 0 || lock_data(job, locks) < 0)
         return fail("lock " VIEW, err);
     job->space_lock = view;
+    local_copy_set_purpose(COPY_SPARE);
     if (discard(job, err) < 0)
         return -EIO;
     status = supervise(copy_and_execute, job);
@@ -324,6 +326,7 @@ static int open_present(struct site *site, struct err *err)
 
 static int execute_writer(struct job *job, struct err *err)
 {
+    local_copy_pace_program(job->shown, job->count);
     return execute(job, true, err);
 }
 

@@ -10,8 +10,10 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
+#include "base/parse.h"
 #include "transfer/programs.h"
 #include "transfer/site.h"
+#include "transfer/trees/local_copy.h"
 #include "transfer/trees/state_tree.h"
 
 #define UNPACKED  "unpacked" /* In the work directory. */
@@ -90,6 +92,15 @@ static int check(const struct target *target, struct err *err)
     return 0;
 }
 
+static int make_space(const struct target *target, struct err *err)
+{
+    uint64_t bytes;
+
+    if (parse_uint64(target->file, 0, UINT64_MAX, &bytes) < 0)
+        return err_set(err, -EINVAL, "%s is no number of bytes", target->file);
+    return local_copy_await_space(target->parent, bytes, err);
+}
+
 static int unpack(const struct target *target, struct err *err)
 {
     _cleanup_(closep) int work = -1;
@@ -103,6 +114,7 @@ static int unpack(const struct target *target, struct err *err)
     r = work < 0 ? work : state_tree_delete_at(work, UNPACKED, err);
     if (r < 0)
         return r;
+    local_copy_pace_program(&work, 1);
     if (fchdir(work) == 0 && mkdir(UNPACKED, 0700) == 0)
         execlp("tar", "tar", "--extract", "--numeric-owner", "--same-permissions", "--acls", "--xattrs",
                "--directory=" UNPACKED, NULL);
@@ -139,8 +151,9 @@ static const struct step {
     int (*run)(const struct target *target, struct err *err);
     mode_t parents; /* The mode of missing parents; 0: they are not created. */
 } steps[] = {
-    {"check", check, 0},     {"unpack", unpack, 0755},        {"unpack-private", unpack, 0700},
-    {"install", install, 0}, {"check-empty", check_empty, 0}, {"create", create, 0755},
+    {"check", check, 0},           {"unpack", unpack, 0755},        {"unpack-private", unpack, 0700},
+    {"install", install, 0},       {"check-empty", check_empty, 0}, {"create", create, 0755},
+    {"make-space", make_space, 0},
 };
 
 /* With uid=, Podman leaves the volume's owner alone at the first start. */

@@ -7,5 +7,5 @@
 #include "base/err.h"
 
 /* 'target' is an absolute path or the name of a volume. 'file' is the only file of the archive; "": the
- * archive is a directory. */
+ * archive is a directory. For the step "make-space", it is a number of bytes. */
 int import_run(const char *step, const char *target, const char *file, struct err *err);

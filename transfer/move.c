@@ -205,7 +205,7 @@ static int run(enum move_task task, const struct options *options, struct site *
     case MOVE_TASK_DISCARD: return for_each(site_discard, sites, count, err);
     case MOVE_TASK_UNDO: return for_each(site_undo, sites, count, err);
     case MOVE_TASK_PURGE: return purge(options, sites, count, err);
-    case MOVE_TASK_SEND_ROUND: return round_send(sites, count, err);
+    case MOVE_TASK_SEND_ROUND: return round_send(sites, count, options->forces, err);
     case MOVE_TASK_RECEIVE_ROUND: return round_receive(sites, count, options->tag, options->forces, err);
     case MOVE_TASK_LOOK: return round_describe_copy(sites, count, options->forces, err);
     case MOVE_TASK_TAKE_OVER: return take_over(sites, count, err);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/alloc.h"
+#include "base/disk_space.h"
 #include "base/size.h"
 #include "base/times.h"
 #include "fleetctl/files/local_tree.h"
@@ -24,8 +25,9 @@
 #define RENEW_MS       5000u  /* A reservation lasts 30 s. */
 #define POLL_LEAST_MS  10u
 #define POLL_MOST_MS   250u
-#define BLOCKED_MS     10000u /* The command fails if too few voters can get a copy for this long. */
-#define RESTARTS_MAX   3u     /* Of one file, from its first byte. */
+/* The command fails if too few voters can get a copy for this long. They may be making space meanwhile. */
+#define BLOCKED_MS   (DISK_YIELD_MS + DISK_SPARE_MS)
+#define RESTARTS_MAX 3u /* Of one file, from its first byte. */
 
 struct file {
     struct store_source *source;

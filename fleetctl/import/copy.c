@@ -95,8 +95,20 @@ static int measure(const struct source *source, uint64_t *ret_bytes, struct err 
     return r;
 }
 
+/* Whether the machine has the space after it has dropped what it can do without. */
+static bool makes_space(const struct ctl *ctl, const struct source *source, uint64_t bytes)
+{
+    _cleanup_(freep) char *number = xasprintf("%ju", (uintmax_t)bytes);
+    _cleanup_(strbuf_done) struct strbuf reply = {0};
+
+    return import_ask(ctl, source->machine_id,
+                      (const char *const[]){"fleet-data", "import", "make-space", source->name, number, NULL},
+                      &reply, &(struct err){0}) == 0;
+}
+
 /* 'reply' is "FREE-BYTES DEVICE". 'needed' has the bytes of the earlier sources for each disk. */
-static int check_space(const struct source *source, const char *reply, json_t *needed, struct err *err)
+static int check_space(const struct ctl *ctl, const struct source *source, const char *reply, json_t *needed,
+                       struct err *err)
 {
     _cleanup_(freep) char *disk = NULL, *wanted = NULL, *available = NULL;
     uint64_t free_bytes, bytes;
@@ -108,7 +120,7 @@ static int check_space(const struct source *source, const char *reply, json_t *n
     if (measure(source, &bytes, err) < 0)
         return -EIO;
     json_object_set_new(needed, disk, json_integer((json_int_t)bytes));
-    if (bytes <= free_bytes)
+    if (bytes <= free_bytes || makes_space(ctl, source, bytes))
         return 0;
     wanted = size_format(bytes);
     available = size_format(free_bytes);
@@ -148,7 +160,7 @@ int import_reserve(struct import *import, struct err *err)
         r = import_ask(import->ctl, source->machine_id,
                        STEP(source->directory != NULL ? "check" : "check-empty", source), &reply, err);
         if (r == 0 && source->directory != NULL)
-            r = check_space(source, reply.text ?: "", needed, err);
+            r = check_space(import->ctl, source, reply.text ?: "", needed, err);
         if (r < 0)
             return err_prefix(err, r, "%s on %s", source->volume,
                               ctl_hostname(import->ctl, source->machine_id));

@@ -23,4 +23,5 @@ fleetd_filestore_libfilestore_a_SOURCES = \
 	fleetd/filestore/catalog/replication.c \
 	fleetd/filestore/catalog/retention.c \
 	fleetd/filestore/catalog/state.c fleetd/filestore/catalog/state.h \
+	fleetd/filestore/catalog/store_space.h \
 	fleetd/filestore/catalog/uses.c fleetd/filestore/catalog/uses.h

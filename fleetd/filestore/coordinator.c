@@ -177,7 +177,8 @@ static bool take_report(struct coordinator *c, const struct peer *peer, const Fl
     if (report->kind == FLEET__STORE_REPORT_KIND__STORE_REPORT_LISTED)
         catalog_host_listed(c->catalog, peer->server_id);
     if (report->kind == FLEET__STORE_REPORT_KIND__STORE_REPORT_SPACE)
-        catalog_host_measured(c->catalog, peer->server_id, report->budget, report->has_claim);
+        catalog_host_measured(c->catalog, peer->server_id,
+                              (struct store_space){report->capacity, report->headroom, report->claimed});
     if (!file_id_parse(report->file, &id))
         return true;
     switch (report->kind) {

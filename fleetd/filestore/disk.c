@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -29,17 +28,12 @@ size_t file_piece_size(const struct file_id *id, uint64_t offset)
 static int check_free(int fd, uint64_t size, uint64_t reserve, bool claims, struct err *err)
 {
     _cleanup_(freep) char *size_text = NULL, *free_text = NULL, *reserve_text = NULL;
-    struct disk_space disk;
-    struct statvfs fs;
+    const struct disk_space disk = disk_space_of(fd);
     int r;
 
-    if (fstatvfs(fd, &fs) < 0)
-        return err_set(err, -errno, "cannot get the free disk space: %m");
-    disk = (struct disk_space){.size = (uint64_t)fs.f_blocks * fs.f_frsize,
-                               .free = (uint64_t)fs.f_bavail * fs.f_frsize};
     if (disk.size == 0 || (!claims && disk.free >= size + reserve)) /* Some file systems have no size. */
         return 0;
-    r = claims ? disk_space_require(&disk, size + reserve) : -ENOSPC;
+    r = claims ? disk_space_require(&disk, size + reserve, DISK_WRITE_NEEDED) : -ENOSPC;
     if (r == 0)
         return 0;
     size_text = size_format(size);

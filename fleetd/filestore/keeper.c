@@ -65,8 +65,9 @@ void keeper_report_space(struct keeper *keeper)
     Fleet__StoreReport message = FLEET__STORE_REPORT__INIT;
 
     message.kind = FLEET__STORE_REPORT_KIND__STORE_REPORT_SPACE;
-    message.budget = space.budget;
-    message.has_claim = space.has_claim;
+    message.capacity = space.capacity;
+    message.headroom = space.headroom;
+    message.claimed = space.claimed;
     if (keeper->open)
         message_send(keeper->conn, &message);
 }

@@ -101,14 +101,17 @@ size_t local_store_count(const struct local_store *store)
     return HASH_COUNT(store->copies);
 }
 
-/* The budget does not change when a copy comes or goes, so the leader cannot count a removal twice. */
+/* The capacity does not change when a copy comes or goes, so the leader cannot count a removal twice. */
 struct store_space local_store_space(const struct local_store *store)
 {
-    const uint64_t reach = store->disk.free + store->bytes, wanted = disk_space_wanted(&store->disk);
+    const struct disk_space *disk = &store->disk;
 
-    if (store->disk.size == 0)
-        return (struct store_space){.budget = UINT64_MAX};
-    return (struct store_space){reach > wanted ? reach - wanted : 0, store->disk.claimed != 0};
+    if (disk->size == 0)
+        return (struct store_space){.capacity = UINT64_MAX};
+    /* The leader cannot tell whether a write of unknown size would fit, so it gets no choice. */
+    return (struct store_space){.capacity = disk->free + store->bytes,
+                                .headroom = disk->claimed == disk->size ? disk->size : disk_headroom(disk),
+                                .claimed = disk->claimed};
 }
 
 bool local_store_has(const struct local_store *store, const struct file_id *id)
@@ -399,7 +402,7 @@ void local_store_tick(struct local_store *store, uint64_t now_ms)
 {
     store->now_ms = now_ms;
     if (!store->listing && (store->copies != NULL || store->has_uploads) &&
-        (now_ms - store->listed_ms >= LIST_MS || disk_claimed(store->disk.size) != store->disk.claimed))
+        (now_ms - store->listed_ms >= LIST_MS || disk_claimed(&store->disk) != store->disk.claimed))
         begin_listing(store);
     if (store->verification != NULL)
         verify_continue(store->verification);

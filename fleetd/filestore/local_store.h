@@ -8,6 +8,7 @@
 
 #include "base/str.h"
 #include "fleetd/filestore/catalog/file_id.h"
+#include "fleetd/filestore/catalog/store_space.h"
 #include "fleetd/filestore/disk_queue.h"
 
 #define LOCAL_STORE_DIRECTORY "file-store" /* In fleetd's data directory. */
@@ -18,12 +19,6 @@ enum partial_kind {
 };
 
 struct local_store;
-
-/* As in catalog_host_measured(). */
-struct store_space {
-    uint64_t budget;
-    bool has_claim;
-};
 
 struct local_store_callbacks {
     void (*on_added)(const struct file_id *id, void *data);

@@ -17,12 +17,15 @@
 #include "transfer/rounds/shadow.h"
 #include "transfer/rounds/slots.h"
 #include "transfer/transfer.h"
+#include "transfer/trees/local_copy.h"
 #include "transfer/trees/path_list.h"
-#include "transfer/trees/state_tree.h"
 
 #define COMPARE_MS    (24 * 3600 * UINT64_C(1000))
 #define SLICE_MS      1000u /* During a comparison, one more slice is due after this time. */
 #define LISTED_MS_MAX (15 * 60 * UINT64_C(1000)) /* From a listed round until the search for damage. */
+
+#define NO_SPACE "the disk has no space for its next update"
+#define CLAIMED  "a release, a restore or other data needs the space"
 
 /* All numbers are big-endian. With a host of version 3.1, each message ends before its generation. */
 struct greeting {
@@ -113,11 +116,18 @@ static int open_data(struct home *home, struct site *sites, size_t count, struct
     return home->count > 0 ? 0 : err_set(err, -ENODATA, "the unit has no data there yet");
 }
 
-/* Shadows that do not fit give their space back to the units. */
+static int yield_shadows(const struct home *home, const struct site *sites, size_t count, struct err *err)
+{
+    if (slots_must_yield(sites, count, SITE_SHADOW)) {
+        for (size_t i = 0; i < home->count; i++)
+            (void)unlink(home->shadows[i].roster_path);
+        slots_give_up(sites, count, SITE_SHADOW, CLAIMED);
+    }
+    return slots_check_ceded(sites[0].mirror_id, err);
+}
+
 static int update_shadows(struct home *home, struct shadow_result *ret, struct err *err)
 {
-    int r;
-
     for (size_t i = 0; i < home->count; i++) {
         bool is_new = false;
 
@@ -131,13 +141,7 @@ static int update_shadows(struct home *home, struct shadow_result *ret, struct e
         roster_doubt_slices(&home->shadows[i].roster, home->offer.first_slice, home->offer.end_slice);
         home->sites[i]->shadow = &home->shadows[i].copy;
     }
-    r = shadows_update(home->shadows, home->count, home->sites[0]->units, MIRROR_PAUSE_MAX_MS, ret, err);
-    for (size_t i = 0; i < home->count && r == -ENOSPC; i++) {
-        _cleanup_(closep) int work = site_find_work(home->sites[i], home->sites[i]->mirror_id);
-
-        (void)state_tree_delete_at(work, SITE_SHADOW, NULL);
-    }
-    return r;
+    return shadows_update(home->shadows, home->count, home->sites[0]->units, MIRROR_PAUSE_MAX_MS, ret, err);
 }
 
 /* Returns whether it has found damage. It searches once in a round. */
@@ -201,8 +205,10 @@ static int prepare_shadows(struct home *home, struct shadow_result *ret, struct 
     if (!read_backlogs(home))
         (void)prepare_full_round(home);
     do {
-        if (update_shadows(home, ret, err) < 0)
-            return -EIO;
+        const int r = update_shadows(home, ret, err);
+
+        if (r < 0)
+            return r;
         extend_backlogs(home, ret);
     } while (!read_backlogs(home) && prepare_full_round(home));
     for (size_t i = 0; i < home->count; i++) {
@@ -218,11 +224,15 @@ static int copy_data(struct home *home, struct site *sites, size_t count, uint64
 {
     _cleanup_(closep) int moves = open(MOVES_DIRECTORY, O_RDONLY | O_CLOEXEC);
     const int64_t begin_ns = inventory_touch(moves);
+    int r;
 
     for (size_t i = 0; i < count; i++)
         if (condition_check(&sites[i], err) < 0)
             return site_blame(&sites[i], -ESTALE, err);
-    if (prepare_shadows(home, ret, err) < 0)
+    r = prepare_shadows(home, ret, err);
+    if (r == -ENOSPC)
+        slots_give_up(sites, count, SITE_SHADOW, NO_SPACE);
+    if (r < 0)
         return -EIO;
     for (size_t i = 0; i < home->count; i++) {
         const struct inventory_shadow shadow = {home->shadows[i].copy, home->shadows[i].roster_path,
@@ -263,7 +273,7 @@ static int greet(const struct site *sites, size_t count, struct offer *ret, stru
     return r;
 }
 
-int round_send(struct site *sites, size_t count, struct err *err)
+int round_send(struct site *sites, size_t count, bool is_last, struct err *err)
 {
     _cleanup_(home_done) struct home home = {.shadows = xcalloc(count, sizeof *home.shadows),
                                              .sites = xcalloc(count, sizeof(struct site *)),
@@ -275,8 +285,11 @@ int round_send(struct site *sites, size_t count, struct err *err)
     bool has_changed;
     int r;
 
+    local_copy_set_purpose(is_last ? COPY_FOR_SWITCHOVER : COPY_SPARE);
     transfer_publish(&(struct transfer_progress){0});
     r = greet(sites, count, &home.offer, err) ?: open_data(&home, sites, count, err);
+    if (r >= 0 && !is_last)
+        r = yield_shadows(&home, sites, count, err);
     for (size_t i = 0; i < count && r >= 0 && offer->flags & OFFER_FIRST; i++)
         condition_reset(&sites[i]);
     r = r ?: condition_check_generation(sites, count, offer->generation, &generation, err);
@@ -419,8 +432,21 @@ static int receive_spare(struct slots *slots, struct site *sites, size_t count,
     r = transfer_receive_slot(sites, count, slots_name(slots->spare), slots->note.salts[slots->spare],
                               slots->is_listed ? &slots->digests[slots->spare] : NULL, err);
     if (slots_note_space(sites, count, r))
-        slots_give_up_spare(slots, sites, count);
+        slots_give_up(sites, count, slots_name(slots->spare), NO_SPACE);
     return r;
+}
+
+/* Without a complete slot, the other one is no spare. */
+static int yield_spare(struct slots *slots, const struct site *sites, size_t count, struct err *err)
+{
+    if (slots->has_copy && slots_must_yield(sites, count, slots_name(slots->spare))) {
+        memset(slots->note.sender, 0, sizeof slots->note.sender);
+        slots->note.spare_moment_ms = 0;
+        if (slots_write_note(slots, err) < 0)
+            return -EIO;
+        slots_give_up(sites, count, slots_name(slots->spare), CLAIMED);
+    }
+    return slots_check_ceded(slots->id, err);
 }
 
 int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err)
@@ -433,6 +459,9 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, 
     const uint64_t end_slice = is_last ? 0 : due_slices(&slots.note, moment_ms);
 
     slots.is_last = is_last;
+    local_copy_set_purpose(is_last ? COPY_FOR_SWITCHOVER : COPY_SPARE);
+    if (r >= 0 && !is_last)
+        r = yield_spare(&slots, sites, count, err);
     r = r ?: negotiate(&slots, sites, count, end_slice, &greeting, &verdict, err);
     if (r >= 0 && verdict.kind == ROUND_UNCHANGED && slots.note.digest == 0)
         return err_set(err, -EPROTO, "the other machine has sent an invalid order");

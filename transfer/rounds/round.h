@@ -16,8 +16,9 @@
 
 #include "transfer/site.h"
 
-int round_send(struct site *sites, size_t count, struct err *err);
-/* 'is_last': the copy is about to be installed, so both hosts search for damage. */
+/* 'is_last': the units have stopped, and the copy is about to be installed. Both hosts search for damage, and
+ * neither waits for space or gives any up. */
+int round_send(struct site *sites, size_t count, bool is_last, struct err *err);
 int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err);
 
 /* Writes what is known of the complete copy to standard output, as a struct transfer_progress. 'may_swap' is

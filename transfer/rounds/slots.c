@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "base/file.h"
 #include "base/times.h"
 #include "protocol/move_task.h"
@@ -25,7 +26,8 @@
 #define RECORD_FORMAT "slot=%u sites=%" PRIx64 " time=%" PRIu64 "\n"
 #define RECORD_REST   "generation=%" PRIu64 " digests=%" PRIx64 ",%" PRIx64 "\n" /* Not in version 3.1. */
 #define NOTE_PATH     MOVES_DIRECTORY "/%" PRIu64 ".note"
-#define FULL_PATH     MOVES_DIRECTORY "/%" PRIu64 ".full" /* It exists while slots_lack_space() holds. */
+#define FULL_PATH     MOVES_DIRECTORY "/%" PRIu64 ".full"  /* It exists while slots_lack_space() holds. */
+#define CEDED_PATH    MOVES_DIRECTORY "/%" PRIu64 ".ceded" /* When a copy has last yielded. */
 
 /* Idle rounds spend at most this share of a processor on looking for damage. */
 #define VERIFY_SHARE 5000u
@@ -301,17 +303,54 @@ bool slots_note_space(const struct site *sites, size_t count, int result)
     return lacks_space;
 }
 
-void slots_give_up_spare(const struct slots *slots, const struct site *sites, size_t count)
+/* A copy stays if the write would not fit even without it. */
+static bool is_claimed(const struct site *sites, size_t count, const char *name)
 {
-    syslog(LOG_WARNING,
-           "The disk has no space for the mirror of %s, so fleet deletes the unfinished copy, and keeps any "
-           "complete one",
-           sites[0].name);
+    uint64_t lack = 0, bytes = 0;
+
     for (size_t i = 0; i < count; i++) {
-        _cleanup_(closep) int work = site_find_work(&sites[i], slots->id);
+        _cleanup_(closep) int copy = slots_open_copy(&sites[i], sites[i].mirror_id, name);
+        _cleanup_(scan_done) struct scan scan = {0};
+        const struct disk_space disk = disk_space_of(copy);
+        const uint64_t its_lack = disk.size != 0 ? disk_offer_spare(&disk) : 0;
+
+        if (its_lack > 0 && scan_tree(&scan, copy, &(struct err){0}) >= 0)
+            bytes += scan.disk_bytes;
+        lack = MAX(lack, its_lack);
+    }
+    return lack > 0 && bytes >= lack;
+}
+
+bool slots_must_yield(const struct site *sites, size_t count, const char *name)
+{
+    _cleanup_(freep) char *path = xasprintf(CEDED_PATH, sites[0].mirror_id);
+
+    if (!is_claimed(sites, count, name))
+        return false;
+    (void)unlink(path);
+    (void)mknod(path, S_IFREG | 0600, 0);
+    return true;
+}
+
+int slots_check_ceded(uint64_t id, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf(CEDED_PATH, id);
+    struct stat st;
+
+    if (stat(path, &st) < 0 || llabs((long long)(time(NULL) - st.st_mtime)) >= DISK_CLAIM_MS / 1000)
+        return 0;
+    return err_set(err, -ENOSPC, "its spare copy has just made space for a release, a restore or other data");
+}
+
+void slots_give_up(const struct site *sites, size_t count, const char *name, const char *reason)
+{
+    syslog(LOG_WARNING, "Deleting the %s of the mirror of %s: %s. Any complete copy stays",
+           streq(name, SITE_SHADOW) ? "shadow" : "spare slot", sites[0].name, reason);
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(closep) int work = site_find_work(&sites[i], sites[i].mirror_id);
 
         if (work >= 0)
-            (void)state_tree_delete_at(work, slots_name(slots->spare), NULL);
+            (void)state_tree_delete_at(work, name, NULL);
     }
 }
 
@@ -458,7 +497,8 @@ int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err
     return shadow < 0 ? fail(err) : shadow;
 }
 
-/* The rosters, backlogs and stamps of a large tree take much of /run. The pattern also matches FULL_PATH. */
+/* The rosters, backlogs and stamps of a large tree take much of /run. The pattern also matches FULL_PATH and
+ * CEDED_PATH. */
 static void forget_home(uint64_t id)
 {
     _cleanup_(freep) char *pattern = xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".[0-9a-f]*", id);

@@ -72,8 +72,13 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
 bool slots_lack_space(uint64_t id);
 /* Records and returns that, from the result of a round's writes. */
 bool slots_note_space(const struct site *sites, size_t count, int result);
-/* Gives the spare slot's space back to the host's units. Only after a transfer into it has failed. */
-void slots_give_up_spare(const struct slots *slots, const struct site *sites, size_t count);
+
+/* The next two are for the shadows or the spare slots, by their name. The first one says whether a needed
+ * write waits for their space. The second one deletes them, after their note or roster has forgotten them. */
+bool slots_must_yield(const struct site *sites, size_t count, const char *name);
+void slots_give_up(const struct site *sites, size_t count, const char *name, const char *reason);
+/* Fails with -ENOSPC for a while after slots_must_yield() was true, so that no round takes the space back. */
+int slots_check_ceded(uint64_t id, struct err *err);
 
 /* Creates or updates the directory 'name' in 'work' for a copy that is about to be received, from the site's
  * complete slot, so that no data is sent twice. It stays empty or incomplete if that fails. 'only' is as in

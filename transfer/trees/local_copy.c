@@ -8,8 +8,10 @@
 #include <linux/fs.h>
 #include <linux/limits.h>
 #include <poll.h>
+#include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <sys/prctl.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
 
@@ -46,46 +48,57 @@ struct copier {
 /* ---- space ---- */
 
 #define SPACE_POLL_MS 250
+#define PACE_POLL_MS  50 /* A fast disk takes less than the reserve in this time. */
+
+static enum copy_purpose purpose;
+
+void local_copy_set_purpose(enum copy_purpose value)
+{
+    purpose = value;
+}
 
 /* The file store's reserve; a small file system keeps a quarter. The copy may grow a little after its first
  * pass, so that a move which has passed this check does not fail after the stop. */
-static uint64_t reserve_of(const struct statvfs *disk, bool has_begun)
+static uint64_t reserve_of(const struct disk_space *disk, bool has_begun)
 {
-    const uint64_t reserve = MIN(DISK_RESERVE_BYTES, (uint64_t)disk->f_blocks * disk->f_frsize / 4);
+    const uint64_t reserve = MIN(DISK_RESERVE_BYTES, disk->size / 4);
 
     return has_begun ? reserve - reserve / (DISK_RESERVE_BYTES / DISK_WATCH_SLACK_BYTES) : reserve;
 }
 
 bool local_copy_is_disk_low(int fd)
 {
-    struct statvfs disk;
+    struct statvfs fs;
 
-    return fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve_of(&disk, false) / 2;
+    return fstatvfs(fd, &fs) == 0 &&
+           (uint64_t)fs.f_bavail * fs.f_frsize <
+               reserve_of(&(struct disk_space){.size = (uint64_t)fs.f_blocks * fs.f_frsize}, false) / 2;
 }
 
-/* Only a first pass waits for history to make way, because units may be stopped during a later one. */
+/* The receiver of a move does not know which of the later passes is the one with stopped units. */
+static bool units_may_be_stopped(bool has_begun)
+{
+    return purpose == COPY_FOR_SWITCHOVER || (purpose == COPY_FOR_UNITS && has_begun);
+}
+
 static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_begun, struct err *err)
 {
     _cleanup_(freep) char *needed = size_format(size), *left = NULL, *kept = NULL;
     uint64_t space, reserve;
 
     for (;;) {
-        struct disk_space disk;
-        struct statvfs fs;
+        const struct disk_space disk = disk_space_of(copy);
         int r;
 
-        if (fstatvfs(copy, &fs) < 0)
-            return err_set(err, -EIO, "cannot examine the disk: %s", strerror(errno));
-        disk = (struct disk_space){.size = (uint64_t)fs.f_blocks * fs.f_frsize,
-                                   .free = (uint64_t)fs.f_bavail * fs.f_frsize};
         space = disk.free + replaced;
-        reserve = reserve_of(&fs, has_begun);
+        reserve = reserve_of(&disk, has_begun);
         if (size > UINT64_MAX - reserve) /* Another host has named it. */
             break;
-        r = disk_space_require(&disk, size + reserve - MIN(replaced, size + reserve));
+        r = disk_space_require(&disk, size + reserve - MIN(replaced, size + reserve),
+                               purpose == COPY_SPARE ? DISK_WRITE_SPARE : DISK_WRITE_NEEDED);
         if (r == 0)
             return 0;
-        if (r != -EAGAIN || has_begun)
+        if (r != -EAGAIN || units_may_be_stopped(has_begun))
             break;
         (void)poll(NULL, 0, SPACE_POLL_MS);
     }
@@ -93,6 +106,45 @@ static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_beg
     kept = size_format(reserve);
     return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space, and %s must stay free",
                    needed, left, kept);
+}
+
+int local_copy_await_space(int fd, uint64_t size, struct err *err)
+{
+    return check_growth(fd, size, 0, false, err);
+}
+
+/* Returns whether it is worth waiting for. */
+static bool claim_reserve(int fd)
+{
+    const struct disk_space disk = disk_space_of(fd);
+
+    return disk_space_require(&disk, reserve_of(&disk, false), DISK_WRITE_NEEDED) == -EAGAIN;
+}
+
+void local_copy_pace_program(const int *directories, size_t count)
+{
+    const pid_t writer = getpid();
+    bool is_paused = false;
+
+    if (fork() != 0)
+        return;
+    /* Only the writer's end ends this process, so the writer never stays paused. */
+    for (const int *number = (const int[]){SIGTERM, SIGINT, SIGHUP, SIGQUIT, 0}; *number != 0; number++)
+        (void)signal(*number, SIG_IGN);
+    (void)prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL);
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        close(fd);
+    while (getppid() == writer) {
+        bool must_wait = false;
+
+        for (size_t i = 0; i < count; i++)
+            must_wait = claim_reserve(directories[i]) || must_wait;
+        if (must_wait != is_paused)
+            (void)kill(writer, must_wait ? SIGSTOP : SIGCONT);
+        is_paused = must_wait;
+        (void)poll(NULL, 0, PACE_POLL_MS);
+    }
+    _exit(EXIT_SUCCESS);
 }
 
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err)

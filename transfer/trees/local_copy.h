@@ -8,6 +8,15 @@
 
 struct copier;
 
+/* What yields to the copies of this process, and whether they wait for that (docs/design/disks.md). */
+enum copy_purpose {
+    COPY_FOR_UNITS, /* The default. */
+    COPY_FOR_SWITCHOVER,
+    COPY_SPARE, /* An ordinary round, or the copy that a backup reads. */
+};
+
+void local_copy_set_purpose(enum copy_purpose purpose);
+
 /* The entries have 'size' bytes, and replace 'replaced' bytes of the copy. */
 struct copier *local_copy_begin(int copy, uint64_t until_ms, uint64_t size, uint64_t replaced,
                                 struct err *err);
@@ -27,6 +36,14 @@ void local_copy_catch_up(int source, int copy, const struct strlist *only);
 /* Fails with -ENOSPC unless the copy can grow to 'size' bytes, and leave a reserve. Fills 'scan' with what
  * the copy has. */
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err);
+
+/* The same for new data on the disk of 'fd'. */
+int local_copy_await_space(int fd, uint64_t size, struct err *err);
+
+/* For a program that this process is about to execute, and that writes an unknown amount into these
+ * directories. A child claims the reserve whenever that is not free, and pauses the program while fleet makes
+ * space. */
+void local_copy_pace_program(const int *directories, size_t count);
 
 /* Whether less than half of that reserve is left on the disk of 'fd'. The data may grow after the check
  * above, and other copies may share the disk. So a copy must watch this while it writes. */

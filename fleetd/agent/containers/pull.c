@@ -216,9 +216,8 @@ static void await_space(struct image_pull *pull)
 {
     const struct disk_space *disk = &pull->agent->podman.disk;
 
-    (void)disk_space_require(disk, disk->size);
     pull->has_waited = true;
-    pull->resume_ms = uv_now(pull->agent->loop) + DISK_YIELD_MS;
+    pull->resume_ms = uv_now(pull->agent->loop) + disk_claim_all(disk);
     set_result(pull, PREPARE_WAITING, "making space for %s", pull->source);
 }
 

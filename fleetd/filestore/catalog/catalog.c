@@ -86,7 +86,7 @@ bool catalog_add_host(struct catalog *catalog, const struct catalog_view *view, 
             catalog->hosts[i] = (struct catalog_host){.server_id = server_id,
                                                       .name = xstrdup(name),
                                                       .address = xstrdup(address),
-                                                      .budget = UINT64_MAX};
+                                                      .space.capacity = UINT64_MAX};
             catalog->keepers = catalog_roles(catalog, view).keepers;
             return true;
         }
@@ -171,14 +171,13 @@ void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const stru
 }
 
 /* The next regular step follows it, so a report causes no work. */
-void catalog_host_measured(struct catalog *catalog, uint64_t server_id, uint64_t budget, bool has_claim)
+void catalog_host_measured(struct catalog *catalog, uint64_t server_id, struct store_space space)
 {
     const int place = catalog_host_place(catalog, server_id);
 
     if (place < 0)
         return;
-    catalog->hosts[place].budget = budget;
-    catalog->hosts[place].has_claim = has_claim;
+    catalog->hosts[place].space = space;
 }
 
 /* ---- questions ---- */

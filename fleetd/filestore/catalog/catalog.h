@@ -10,6 +10,7 @@
 #include "base/name_set.h"
 #include "base/str.h"
 #include "fleetd/filestore/catalog/file_id.h"
+#include "fleetd/filestore/catalog/store_space.h"
 #include "raftstore/registry/registry.h"
 
 #define CATALOG_HOSTS_MAX 64u
@@ -56,9 +57,8 @@ void catalog_host_listed(struct catalog *catalog, uint64_t server_id); /* It has
 void catalog_host_lost(struct catalog *catalog, uint64_t server_id, const struct file_id *id);
 void catalog_host_failed(struct catalog *catalog, uint64_t server_id, const struct file_id *id,
                          const char *reason, uint64_t now_ms);
-/* History yields if the host's copies together would take more than 'budget' bytes. 'has_claim': a needed
- * write waits for space there. Only the word of voters and standbys counts. */
-void catalog_host_measured(struct catalog *catalog, uint64_t server_id, uint64_t budget, bool has_claim);
+/* Only the word of voters and standbys counts. */
+void catalog_host_measured(struct catalog *catalog, uint64_t server_id, struct store_space space);
 
 /* ---- questions ---- */
 

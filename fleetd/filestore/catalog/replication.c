@@ -83,8 +83,10 @@ static uint64_t surplus_of(const struct catalog_file *file, const struct catalog
         return file->holders;
     if (!file->kept)
         return file->holders & roles->claiming;
-    /* The host of an upload, or a former voter, stays a source as long as a host may be reading from it. */
-    if (is_majority(file->holders & roles->voters, roles->voter_count) && file->fetchers == 0)
+    /* The host of an upload, or a former voter, stays a source as long as a host may be reading from it. A
+     * crowded voter keeps its copy while the majority needs that. */
+    if (is_majority(file->holders & roles->voters & ~file->crowded, roles->voter_count) &&
+        file->fetchers == 0)
         return file->holders & (~roles->keepers | file->crowded);
     return 0;
 }
@@ -119,15 +121,24 @@ void catalog_review_begin(struct catalog *catalog, uint64_t now_ms)
             catalog->reviewed_hosts |= host_bit(i);
 }
 
+static char *describe_cause(const struct catalog *catalog, const struct catalog_file *file,
+                            const struct catalog_roles *roles)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *list = NULL;
+
+    if (majority_has_space(file, roles->voters, roles->voter_count))
+        return xstrdup("stay within file_store_size");
+    for (uint64_t voters = file->crowded & roles->voters; voters != 0; voters &= voters - 1)
+        strlist_add(&names, catalog->hosts[__builtin_ctzll(voters)].name);
+    list = strlist_join(&names, " and ");
+    return xasprintf("make space on %s", list);
+}
+
 static void note_drop(struct catalog *catalog, struct catalog_file *file, const struct catalog_roles *roles)
 {
-    const uint64_t voters = file->crowded & roles->voters;
-
     file->is_drop_untold = true;
-    if (catalog->drop_cause == NULL)
-        catalog->drop_cause = voters != 0 ? xasprintf("make space on the disk of %s",
-                                                      catalog->hosts[__builtin_ctzll(voters)].name)
-                                          : xstrdup("stay within file_store_size");
+    catalog->drop_cause = catalog->drop_cause ?: describe_cause(catalog, file, roles);
 }
 
 size_t catalog_review_end(struct catalog *catalog, const struct catalog_view *view,
@@ -182,6 +193,8 @@ bool catalog_needs_server(struct catalog *catalog, const struct catalog_view *vi
         const bool may_have = listed ? (file->holders & self) != 0
                                      : file->holders != 0 || view->now_ms < catalog->awaited_until_ms;
 
+        if (!majority_has_space(file, roles.voters & ~self, roles.voter_count))
+            continue; /* The other voters would never fetch it. */
         if (may_have && may_be_kept(file) &&
             !is_majority(file->holders & roles.voters & ~self, roles.voter_count))
             return true;

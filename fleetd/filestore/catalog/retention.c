@@ -3,11 +3,13 @@
 #include <config.h>
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/size.h"
 #include "fleetd/filestore/catalog/state.h"
 #include "fleetd/filestore/catalog/uses.h"
+#include "raftstore/registry/feature_level.h"
 
 /* A machine that runs a new file also has it among the files of its units, and perhaps in Podman's storage.
  */
@@ -71,15 +73,35 @@ static int compare_dearest_first(const void *left, const void *right)
     return strcmp(a->id.name, b->id.name);
 }
 
-/* Those of 'hosts' on which the store must not grow to this size for the sake of history. */
-static uint64_t find_crowded(const struct catalog *catalog, uint64_t hosts, uint64_t bytes)
+/* What does not yield to a disk. */
+struct load {
+    uint64_t used_bytes; /* Of revisions. */
+    uint64_t new_bytes;  /* Of uploads. */
+};
+
+/* How much history the host may keep. History makes no way for an upload or a claim that would not fit even
+ * without it. */
+static uint64_t history_budget(const struct store_space *space, struct load load)
+{
+    const uint64_t rest = space->capacity - MIN(load.used_bytes, space->capacity);
+    uint64_t budget = rest - MIN(space->headroom, rest);
+
+    if (load.new_bytes <= rest)
+        budget -= MIN(load.new_bytes * (1 + NEW_FILE_COPIES), budget);
+    if (space->claimed <= rest)
+        budget -= MIN(space->claimed, budget);
+    return budget;
+}
+
+/* Those of 'hosts' that have no space for this much history. */
+static uint64_t find_crowded(const struct catalog *catalog, uint64_t hosts, struct load load, uint64_t bytes)
 {
     uint64_t crowded = 0;
 
     for (; hosts != 0; hosts &= hosts - 1) {
         const unsigned place = (unsigned)__builtin_ctzll(hosts);
 
-        if (bytes > catalog->hosts[place].budget)
+        if (bytes > history_budget(&catalog->hosts[place].space, load))
             crowded |= host_bit(place);
     }
     return crowded;
@@ -90,25 +112,35 @@ static bool is_within_limit(const struct catalog *catalog, struct total total)
     return total.bytes <= catalog->limit && total.count <= CATALOG_FILES_MAX;
 }
 
-/* Keeps the dearest of these files, as far as they fit beside 'total'. The disks must also have space for
- * 'coming_bytes' outside of the store. A rollback needs its files on the voters, so any of them decides for
- * the cluster, and a standby only for itself. */
+/* Keeps the dearest of these files, as far as they fit beside 'total', of which uploads have 'new_bytes'. A
+ * rollback needs its files on a majority of the voters, so no single disk decides for the cluster. Below the
+ * feature level, no event could tell of a drop, so no disk counts. */
 static void keep_old(struct catalog *catalog, const struct catalog_view *view, struct catalog_file **old,
-                     size_t count, struct total total, uint64_t coming_bytes)
+                     size_t count, struct total total, uint64_t new_bytes)
 {
     const struct catalog_roles roles = catalog_roles(catalog, view);
+    const uint64_t hosts = registry_level(view->registry) >= FEATURE_LEVEL_DROPS ? roles.keepers : 0;
+    struct load load = {total.bytes - new_bytes, new_bytes};
     struct total all = total;
+    uint64_t all_history = 0, history = 0;
 
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         total_add(&all, old[i]->id.size);
-    if (count > 0 && (!is_within_limit(catalog, all) ||
-                      find_crowded(catalog, roles.keepers, all.bytes + coming_bytes) != 0))
+        if (rank_yields_to_disk(old[i]->rank))
+            all_history += old[i]->id.size;
+        else
+            load.used_bytes += old[i]->id.size;
+    }
+    if (count > 0 && (!is_within_limit(catalog, all) || find_crowded(catalog, hosts, load, all_history) != 0))
         qsort((void *)old, count, sizeof(struct catalog_file *), compare_dearest_first);
     for (size_t i = 0; i < count; i++) {
         total_add(&total, old[i]->id.size);
-        if (rank_yields_to_disk(old[i]->rank))
-            old[i]->crowded = find_crowded(catalog, roles.keepers, total.bytes + coming_bytes);
-        old[i]->kept = is_within_limit(catalog, total) && (old[i]->crowded & roles.voters) == 0;
+        if (rank_yields_to_disk(old[i]->rank)) {
+            history += old[i]->id.size;
+            old[i]->crowded = find_crowded(catalog, hosts, load, history);
+        }
+        old[i]->kept =
+            is_within_limit(catalog, total) && majority_has_space(old[i], roles.voters, roles.voter_count);
     }
 }
 
@@ -136,7 +168,7 @@ void catalog_decide(struct catalog *catalog, const struct catalog_view *view, ui
         else if (file->rank == RANK_UNUSED && (file->holders | file->fetchers) == 0)
             catalog_forget(catalog, file);
     }
-    keep_old(catalog, view, old, old_count, total, NEW_FILE_COPIES * new_bytes);
+    keep_old(catalog, view, old, old_count, total, new_bytes);
     free((void *)old);
 }
 

@@ -38,7 +38,7 @@ struct catalog_roles catalog_roles(const struct catalog *catalog, const struct c
             roles.voters |= host_bit(place);
         if (catalog->hosts[place].listed)
             roles.listed |= host_bit(place);
-        if (catalog->hosts[place].has_claim)
+        if (catalog->hosts[place].space.claimed != 0)
             roles.claiming |= host_bit(place);
     }
     return roles;

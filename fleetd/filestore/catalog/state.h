@@ -24,7 +24,7 @@ struct catalog_file {
     uint64_t pinned_until;  /* The number of the review that ends its pin; 0: it has none. */
     uint64_t wanted_ms;     /* When it was first seen, or last known to be in use. */
     bool kept;              /* It belongs on all voters and standbys, except for the following ones. */
-    uint64_t crowded;       /* These hosts have no space for it. If a voter is among them, it is not kept. */
+    uint64_t crowded;       /* These hosts have no space for it. It is kept only if a majority has. */
     bool is_drop_untold;    /* reach.h */
     UT_hash_handle hh;
 };
@@ -38,8 +38,7 @@ struct catalog_host {
     uint64_t fetching_bytes;
     size_t unwanted_count; /* Its reports of files that were neither reserved nor in use. */
     uint64_t relist_ms;    /* When it is to report the files again that were ignored; 0: none was. */
-    uint64_t budget;       /* This and the next one: as in catalog_host_measured(). */
-    bool has_claim;
+    struct store_space space;
 };
 
 /* What a host without a part in consensus may cause. It outlasts the host's connections. */
@@ -89,6 +88,14 @@ static inline unsigned hosts_count(uint64_t hosts)
 static inline bool is_majority(uint64_t hosts, unsigned voter_count)
 {
     return hosts_count(hosts) > voter_count / 2;
+}
+
+/* A voter that is not connected counts as one with space, so that a reboot costs no history. */
+static inline bool majority_has_space(const struct catalog_file *file, uint64_t voters, unsigned voter_count)
+{
+    const unsigned crowded = hosts_count(file->crowded & voters);
+
+    return crowded == 0 || voter_count - crowded > voter_count / 2;
 }
 
 /* Only revisions that are not needed have it. */

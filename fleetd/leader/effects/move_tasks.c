@@ -64,13 +64,13 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
                        progress_of(json));
 }
 
-/* MoveTask.forces. For a round, it demands a search for damage, because a switchover installs the copy.
+/* MoveTask.forces. For a round, it says that a switchover installs the copy (transfer/rounds/round.h).
  * For a look, it allows the previous copy in place of a damaged one. A kept copy is never exchanged. */
 static bool forces(const struct registry *registry, const struct registry_move *move, enum move_task task)
 {
     if (task == MOVE_TASK_LOOK)
         return move->phase == MOVE_MIRRORING;
-    if (task != MOVE_TASK_RECEIVE_ROUND)
+    if (task != MOVE_TASK_RECEIVE_ROUND && task != MOVE_TASK_SEND_ROUND)
         return task == MOVE_TASK_CHECK_TARGET && start_prepares_data(registry, &move->group);
     for (const struct registry_move *other = registry_open_moves(registry); other != NULL;
          other = other->next)

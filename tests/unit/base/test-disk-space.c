@@ -64,42 +64,83 @@ static void test_what_history_leaves_free(void **state)
 
 static void test_a_refused_write_waits_for_a_while(void **state)
 {
-    assert_int_equal(disk_space_require(&disk, MIB(200)), 0);
-    assert_int_equal(disk_claimed(disk.size), 0);
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -EAGAIN);
-    assert_int_equal(disk_claimed(disk.size), MIB(300));
-    assert_int_equal(disk_claimed(MIB(7000)), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(200), DISK_WRITE_NEEDED), 0);
+    assert_int_equal(disk_claimed(&disk), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claimed(&disk), MIB(300));
+    assert_int_equal(disk_claimed(&(struct disk_space){.size = MIB(7000)}), 0);
     clock_ms += DISK_YIELD_MS - 1;
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -EAGAIN);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
     clock_ms++;
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -ENOSPC);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -ENOSPC);
     clock_ms += DISK_CLAIM_MS;
-    assert_int_equal(disk_claimed(disk.size), 0);
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -EAGAIN);
+    assert_int_equal(disk_claimed(&disk), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
 }
 
 static void test_only_its_own_success_ends_a_claim(void **state)
 {
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -EAGAIN);
-    assert_int_equal(disk_space_require(&disk, MIB(1)), 0);
-    assert_int_equal(disk_space_require(&disk, MIB(250)), -EAGAIN);
-    assert_int_equal(disk_claimed(disk.size), MIB(300));
-    assert_int_equal(disk_space_require(&(struct disk_space){disk.size, .free = MIB(400)}, MIB(300)), 0);
-    assert_int_equal(disk_claimed(disk.size), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_space_require(&disk, MIB(1), DISK_WRITE_NEEDED), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(250), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claimed(&disk), MIB(300));
+    assert_int_equal(
+        disk_space_require(&(struct disk_space){disk.size, .free = MIB(400)}, MIB(300), DISK_WRITE_NEEDED),
+        0);
+    assert_int_equal(disk_claimed(&disk), 0);
 }
 
 static void test_a_write_that_can_never_fit_claims_nothing(void **state)
 {
-    assert_int_equal(disk_space_require(&disk, disk.size + 1), -ENOSPC);
-    assert_int_equal(disk_claimed(disk.size), 0);
+    assert_int_equal(disk_space_require(&disk, disk.size + 1, DISK_WRITE_NEEDED), -ENOSPC);
+    assert_int_equal(disk_claimed(&disk), 0);
 }
 
 static void test_nobody_waits_for_a_claim_that_was_not_made(void **state)
 {
     disk_claims_use("/dev/null/claims");
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -ENOSPC);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -ENOSPC);
     disk_claims_use(NULL);
-    assert_int_equal(disk_space_require(&disk, MIB(300)), -ENOSPC);
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -ENOSPC);
+}
+
+static void test_equal_disks_have_their_own_claims(void **state)
+{
+    const struct disk_space one = {disk.size, .id = 1}, two = {disk.size, .id = 2},
+                            overlay = {disk.size, .id = 0};
+
+    assert_int_equal(disk_space_require(&one, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claimed(&one), MIB(300));
+    assert_int_equal(disk_claimed(&two), 0);
+    assert_int_equal(disk_claimed(&overlay), MIB(300));
+    assert_int_equal(disk_space_require(&overlay, MIB(100), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claimed(&two), MIB(100));
+}
+
+static void test_spare_copies_yield_after_history_and_not_to_each_other(void **state)
+{
+    assert_int_equal(disk_offer_spare(&disk), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(900), DISK_WRITE_SPARE), -EAGAIN);
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_space_require(&disk, MIB(900), DISK_WRITE_SPARE), -ENOSPC);
+    assert_int_equal(disk_offer_spare(&disk), 0);
+
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claimed(&disk), MIB(300));
+    assert_int_equal(disk_offer_spare(&disk), 0);
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_offer_spare(&disk), MIB(100));
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    clock_ms += DISK_SPARE_MS;
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -ENOSPC);
+}
+
+static void test_a_write_of_unknown_size_takes_spare_copies_only_below_the_headroom(void **state)
+{
+    assert_int_equal(disk_claim_all(&disk), DISK_YIELD_MS);
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_offer_spare(&(struct disk_space){disk.size, .free = MIB(1200)}), 0);
+    assert_int_not_equal(disk_offer_spare(&disk), 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -111,6 +152,9 @@ int main(void)
         TEST(test_a_refused_write_waits_for_a_while),
         TEST(test_only_its_own_success_ends_a_claim),
         TEST(test_a_write_that_can_never_fit_claims_nothing),
+        TEST(test_equal_disks_have_their_own_claims),
+        TEST(test_spare_copies_yield_after_history_and_not_to_each_other),
+        TEST(test_a_write_of_unknown_size_takes_spare_copies_only_below_the_headroom),
         TEST(test_nobody_waits_for_a_claim_that_was_not_made),
     };
 

@@ -306,7 +306,7 @@ static void release(unsigned file, bool healthy)
 }
 
 /* Hosts 1 to 3 vote, and host 4 is the standby. */
-static int set_up(void **state)
+static void begin_at_level(unsigned level)
 {
     Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
@@ -315,12 +315,17 @@ static int set_up(void **state)
                        .catalog = catalog_new(),
                        .now_ms = 1000,
                        .parts = {NONE, VOTER, VOTER, VOTER, STANDBY}};
-    body.level = FEATURE_LEVEL;
+    body.level = level;
     command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
     command.set_level = &body;
     apply(&command);
     for (unsigned host = 1; host <= 4; host++)
         connects(host);
+}
+
+static int set_up(void **state)
+{
+    begin_at_level(FEATURE_LEVEL);
     return 0;
 }
 
@@ -549,7 +554,14 @@ static void test_a_former_voter_keeps_the_last_copy(void **state)
 
 static void has_budget(unsigned host, unsigned files)
 {
-    catalog_host_measured(w.catalog, host, files * SIZE, false);
+    catalog_host_measured(w.catalog, host, (struct store_space){.capacity = files * SIZE});
+}
+
+static void majority_has(unsigned files, unsigned claimed_files)
+{
+    for (unsigned host = 1; host <= 2; host++)
+        catalog_host_measured(w.catalog, host,
+                              (struct store_space){files * SIZE, .claimed = claimed_files * SIZE});
 }
 
 static void on_drop(const char *unit, const char *text, void *data)
@@ -565,25 +577,25 @@ static void assert_told(const char *expected)
     assert_string_equal(told.text ?: "", expected);
 }
 
-static void test_history_yields_to_the_disk_of_any_voter(void **state)
+static void test_history_yields_to_the_disks_of_a_majority(void **state)
 {
     for (unsigned file = 1; file <= 5; file++)
         release(file, true);
-    has_budget(2, 5);
+    majority_has(5, 0);
     pass(2000);
     assert_told("");
-    has_budget(2, 3);
+    majority_has(3, 0);
     pass(2000);
     assert_string_equal(holders(2), "");
     assert_string_equal(holders(3), "1234");
     assert_told(
-        "web.service: the file store has dropped files of revisions 1, 2, to make space on the disk of node; "
+        "web.service: the file store has dropped files of revisions 1, 2, to make space on node and node; "
         "a rollback still reaches revisions 3, 4");
     assert_told("");
-    has_budget(2, 0);
+    majority_has(0, 0);
     pass(2000);
     assert_told(
-        "web.service: the file store has dropped files of revision 3, to make space on the disk of node; "
+        "web.service: the file store has dropped files of revision 3, to make space on node and node; "
         "a rollback still reaches revision 4");
     assert_int_equal(roll_back(3, APPLIED), -ESTALE);
     assert_non_null(strstr(w.err.text, "a rollback still reaches revision 4"));
@@ -607,7 +619,7 @@ static void test_an_upload_makes_space_for_its_unpacked_copies(void **state)
 {
     for (unsigned file = 1; file <= 4; file++)
         release(file, true);
-    has_budget(1, 6);
+    majority_has(6, 0);
     assert_int_equal(reserve(5, true), 0);
     pass(2000);
     assert_string_equal(holders(1), "1234");
@@ -615,6 +627,55 @@ static void test_an_upload_makes_space_for_its_unpacked_copies(void **state)
     step();
     assert_string_equal(holders(1), "");
     assert_string_equal(holders(2), "1234");
+}
+
+static void test_one_crowded_voter_drops_only_its_own_copies(void **state)
+{
+    for (unsigned file = 1; file <= 3; file++)
+        release(file, true);
+    has_budget(2, 0);
+    pass(5000);
+    assert_string_equal(holders(1), "134");
+    assert_int_equal(status_of(1).state, CATALOG_STORED);
+    assert_told("");
+
+    /* The full disk is now another one, and the first voter has not fetched the file again. */
+    has_budget(2, 9);
+    has_budget(3, 0);
+    disconnects(2);
+    pass(5000);
+    assert_string_equal(holders(1), "134");
+    connects(2);
+    pass(5000);
+    assert_string_equal(holders(1), "124");
+}
+
+static void test_history_stays_for_a_write_that_can_never_fit(void **state)
+{
+    for (unsigned file = 1; file <= 4; file++)
+        release(file, true);
+    majority_has(4, 3);
+    pass(2000);
+    assert_string_equal(holders(1), "1234");
+    for (unsigned file = 5; file <= 7; file++)
+        assert_int_equal(reserve(file, false), 0);
+    pass(2000);
+    assert_string_equal(holders(1), "1234");
+    majority_has(4, 1);
+    pass(2000);
+    assert_string_equal(holders(1), "");
+    assert_string_equal(holders(2), "1234");
+}
+
+static void test_no_disk_counts_below_the_feature_level(void **state)
+{
+    tear_down(state);
+    begin_at_level(FEATURE_LEVEL_DROPS - 1);
+    for (unsigned file = 1; file <= 3; file++)
+        release(file, true);
+    majority_has(0, 0);
+    pass(5000);
+    assert_string_equal(holders(1), "1234");
 }
 
 static void test_only_a_voter_costs_the_cluster_its_history(void **state)
@@ -640,7 +701,7 @@ static void test_an_unused_file_yields_to_a_claim_at_once(void **state)
     receives(2, 1);
     assert_int_equal(reserve(2, false), 0);
     receives(1, 2);
-    catalog_host_measured(w.catalog, 1, 0, true);
+    catalog_host_measured(w.catalog, 1, (struct store_space){.claimed = 1});
     pass(2000);
     assert_string_equal(holders(1), "2");
     assert_string_equal(holders(2), "1234");
@@ -749,9 +810,10 @@ static void test_full_disks_take_nothing_that_is_protected(void **state)
             const int previous = current;
 
             if (draw(&seed, 20) == 0) {
-                const unsigned host = 1 + draw(&seed, HOSTS), files = draw(&seed, 3 * FILES);
+                const unsigned host = 1 + draw(&seed, HOSTS), files = draw(&seed, FILES);
 
-                catalog_host_measured(w.catalog, host, files * SIZE, files == 0);
+                catalog_host_measured(w.catalog, host,
+                                      (struct store_space){files * SIZE, .claimed = files == 0});
             }
             do_something(&seed, &current);
             if (current != previous) {
@@ -901,9 +963,12 @@ int main(void)
         TEST(test_a_source_that_the_voters_cannot_reach_does_not_count),
         TEST(test_voters_change_only_when_the_files_are_safe),
         TEST(test_a_former_voter_keeps_the_last_copy),
-        TEST(test_history_yields_to_the_disk_of_any_voter),
+        TEST(test_history_yields_to_the_disks_of_a_majority),
         TEST(test_the_way_back_outlasts_newer_failed_revisions),
         TEST(test_an_upload_makes_space_for_its_unpacked_copies),
+        TEST(test_one_crowded_voter_drops_only_its_own_copies),
+        TEST(test_history_stays_for_a_write_that_can_never_fit),
+        TEST(test_no_disk_counts_below_the_feature_level),
         TEST(test_only_a_voter_costs_the_cluster_its_history),
         TEST(test_an_unused_file_yields_to_a_claim_at_once),
         TEST(test_an_acknowledged_file_stays_on_two_voters),

@@ -265,9 +265,9 @@ static void trust(const char *name)
 static void test_a_full_disk_sends_no_data_to_a_less_trusted_machine(void **state)
 {
     begin(MANUAL);
+    cluster_sets(w, "host_role", "none");
     trust("a");
     trust("b");
-    cluster_sets(w, "host_role", "none");
     is_full("b", true);
     pass(300000);
     assert_string_equal(records(), "mb");
