@@ -7,6 +7,7 @@ import json
 import os
 import random
 import re
+import threading
 
 from containers import Image, base_layer, give_podman, has_image, make_tar, set_up_podman, write_quadlet
 from fleet import Cluster
@@ -120,8 +121,23 @@ def test_a_mirror_moves_to_a_host_with_space(cluster: Cluster) -> None:
 
     leave_free(home, 150)
     reason = wait_until(lambda: problem(cluster, "disk-low"), 90, "the warning", accept=lambda text: DB in text)
-    assert re.search(rf"that disk uses [\d.]+G for other files, .*50\d\S*M for the data of {DB}", reason), reason
+    assert re.search(rf"that disk uses [\d.]+G for other files, .*\b[45]\d\d\S*M for the data of {DB}", reason), reason
     assert "for the copies for mirrors" in reason, reason
+
+
+@lab_test(tier="long")
+def test_a_shadow_yields_to_a_release(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    home, mirror = start_ledger(cluster)
+    sh(home, "head -c 150M /dev/urandom >/var/lib/db/large")
+    wait_until(lambda: len(list(mirror.root.glob("var/lib/.fleet-move-*/[01]/large"))), 60, "both slots", accept=(2).__eq__)
+    write_app(home, "web", 40)
+    leave_free(home, 110)
+    cluster.ctl(home, "apply", "/root/web", timeout=120)
+    assert "Deleting the shadow of the mirror of db: a release" in sh(home, "journalctl -o cat -p warning")
+    sh(mirror, "test -s $0/large", complete_slot(mirror))
+    sh(home, f"rm {FILLER}; touch /var/lib/db/later")
+    wait_until(lambda: list(mirror.root.glob("var/lib/.fleet-move-*/[01]/later")), 120, "the next round")
 
 
 @lab_test(tier="long", deadline_s=1800)
@@ -134,7 +150,10 @@ def test_disks_fill_at_random_moments(cluster: Cluster) -> None:
             healthy.append(file)
 
     def check() -> None:
-        assert all(len(holders(cluster, file)) >= 2 for file in healthy[-1:]), f"the last healthy revision is gone: {healthy}"
+        assert all(len(holders(cluster, file)) >= 2 for file in healthy[-2:]), f"a protected revision is gone: {healthy}"
+        refusal = cluster.ctl(asked, "rollback", "--dry-run", WEB, check=False).stderr  # Full disks may leave no leader.
+        assert "no longer in the file store" not in refusal, refusal
+        assert kept.stat().st_size == 30 * MIB, "the kept copy is damaged"
         assert any(os.path.exists(f"{host.root}{slot}/precious") for host in cluster.hosts if host is not home
                    for slot in complete_slots(host)), "no mirror has a complete copy"
         assert sh(home, "sha256sum </var/lib/db/precious") == precious
@@ -142,10 +161,13 @@ def test_disks_fill_at_random_moments(cluster: Cluster) -> None:
     seed = int(os.environ.get("FLEET_DISKS_SEED", "1"))
     draw = random.Random(seed)
     cluster.wait_voters(3)
-    home, _ = start_ledger(cluster, service=("Restart=always",))
+    first_home, mirror = start_ledger(cluster, service=("Restart=always",))
+    [home] = [host for host in cluster.hosts if host not in (first_home, mirror)]
     asked = cluster.hosts[0]
     healthy: list[str] = []
-    precious = sh(home, "head -c 30M /dev/urandom | tee /var/lib/db/precious | sha256sum")
+    precious = sh(first_home, "head -c 30M /dev/urandom | tee /var/lib/db/precious | sha256sum")
+    cluster.ctl(asked, "move", DB, home.name, timeout=120)
+    [kept] = wait_until(lambda: list(first_home.root.glob("var/lib/.fleet-move-*/old/precious")), 60, "the kept copy")
     wait_rounds(cluster)
     for _ in range(3):
         release()
@@ -185,12 +207,19 @@ def test_forty_releases_beside_a_growing_database(cluster: Cluster) -> None:
     def rows() -> int:
         return ledger(home())[-1][1]
 
+    def watch_mirror() -> None:
+        while not is_over.wait(3):
+            with restoring:
+                verdicts.append(mirror_of(cluster).get("failover"))
+
     def restore() -> None:
         saved = rows()
         assert save(cluster) == 0
         began = ledger(home())[-1][2]
-        tool(cluster, "restore", "--replace", DB)
-        assert wait_start(home(), began)[0] >= saved
+        with restoring:
+            tool(cluster, "restore", "--replace", DB)
+            assert wait_start(home(), began)[0] >= saved
+            wait_failover_ready(cluster)
 
     def serves(number: int) -> bool:
         return cluster.ctl(asked, "exec", WEB, "cat", "/www/index.html").stdout == f"{number}\n"
@@ -204,19 +233,34 @@ def test_forty_releases_beside_a_growing_database(cluster: Cluster) -> None:
     start_ledger(cluster, *AUTOMATIC)
     add_backup(cluster)
     write_quadlet(asked, "web/web.container", "Image=oci-archive:./image.tar", "[X-Fleet]", "UpdateWatchSec=1")
-    for number in range(1, 41):
-        image = Image(str(number), base=[base_layer(), make_tar({"blob": os.urandom(300 * MIB)})])
-        image.write_archive(asked, "/root/web/image.tar")
-        cluster.ctl(asked, "apply", "/root/web", timeout=600)
-        assert serves(number)
-        sh(home(), f"head -c 4M /dev/urandom >/var/lib/db/table{number}")
-        if number in (15, 30):
-            restore()
-        if number > 1:
-            cluster.ctl(asked, "rollback", "--dry-run", "web/")
-        wait_failover_ready(cluster)
+    wait_failover_ready(cluster)
+    verdicts: list[object] = []
+    is_over, restoring = threading.Event(), threading.Lock()
+    watcher = threading.Thread(target=watch_mirror)
+    watcher.start()
+    try:
+        for number in range(1, 41):
+            image = Image(str(number), base=[base_layer(), make_tar({"blob": os.urandom(300 * MIB)})])
+            image.write_archive(asked, "/root/web/image.tar")
+            cluster.ctl(asked, "apply", "/root/web", timeout=600)
+            assert serves(number)
+            sh(home(), f"head -c 4M /dev/urandom >/var/lib/db/table{number}")
+            if number in (15, 30):
+                restore()
+            if number > 1:
+                cluster.ctl(asked, "rollback", "--dry-run", "web/")
+            assert set(verdicts) <= {"automatic"}, f"release {number}: the mirror could not always fail over: {verdicts}"
+        assert watcher.is_alive() and len(verdicts) >= 40
+    finally:
+        is_over.set()
+        watcher.join()
+
+    [server] = cluster.where_truly(WEB)
+    leave_free(server, 500)  # Enough for the unit's archive, but not to load it.
     cluster.ctl(asked, "rollback", "web/", timeout=600)
     assert serves(39) and drops(cluster)
+    sh(server, f"rm {FILLER}")
+    wait_failover_ready(cluster)
 
     starts = [line for host in cluster.hosts for line in ledger(host) if line[0] != "row"]
     assert [kind for kind, _, _ in starts] == 3 * ["start"], "only the restores may have restarted the database"
