@@ -134,22 +134,32 @@ void owned_note_pull(struct agent *agent, const struct image *image, const char 
         log_warn("%s: the image may stay on this host when no unit needs it any more", err.text);
 }
 
-void owned_note_revision(struct agent *agent, const char *id, const char *hash)
+/* The instances of a template share the hash, but each may have its own source. */
+static char *origin_name(const char *hash, const char *source)
 {
+    return xasprintf("%s %s", hash, source);
+}
+
+void owned_note_revision(struct agent *agent, const char *id, const char *hash, const char *source)
+{
+    _cleanup_(freep) char *origin = origin_name(hash, source);
     struct owned_thing *thing = find(agent, OWNED_IMAGE, id);
     struct err err = {0};
 
-    if (thing == NULL || strlist_has(&thing->names, hash))
+    if (thing == NULL || strlist_has(&thing->names, origin))
         return;
-    strlist_add(&thing->names, hash);
+    add_name(thing, hash);
+    add_name(thing, origin);
     if (save(agent, thing, &err) < 0)
         log_warn("%s: a rollback may have to load the image again", err.text);
 }
 
-const char *owned_image_of_revision(const struct agent *agent, const char *hash)
+const char *owned_image_of_revision(const struct agent *agent, const char *hash, const char *source)
 {
+    _cleanup_(freep) char *origin = origin_name(hash, source);
+
     for (const struct owned_thing *thing = agent->podman.owned; thing != NULL; thing = thing->next)
-        if (!thing->is_leaving && strlist_has(&thing->names, hash))
+        if (!thing->is_leaving && strlist_has(&thing->names, origin))
             return thing->token + strlen(OWNED_IMAGE);
     return NULL;
 }

@@ -43,9 +43,10 @@ int owned_add_network(struct agent *agent, const char *name, struct err *err);
 /* After a pull. 'listing' is from before it. An image that the host already had is not fleet's. */
 void owned_note_pull(struct agent *agent, const struct image *image, const char *listing);
 
-/* The unit file with this hash has used the image, which has no digest that the leader knows. */
-void owned_note_revision(struct agent *agent, const char *id, const char *hash);
-const char *owned_image_of_revision(const struct agent *agent, const char *hash); /* An id, or NULL. */
+/* The unit file with this hash has used the image, which has no digest that the leader knows. 'source' has no
+ * specifiers left. The second function returns the image's id, or NULL. */
+void owned_note_revision(struct agent *agent, const char *id, const char *hash, const char *source);
+const char *owned_image_of_revision(const struct agent *agent, const char *hash, const char *source);
 
 void owned_forget(struct agent *agent, struct owned_thing *thing);
 

@@ -184,7 +184,7 @@ static enum prepare_result load_archive(struct preparation *p, struct container_
                                                         directory != NULL ? "Y" : "", &directory);
     /* Only an archive among the unit's files is the same whenever the unit file is. */
     const char *kept = directory != NULL && strstr(source, directory) != NULL
-                           ? owned_image_of_revision(p->agent, p->assignment->hash)
+                           ? owned_image_of_revision(p->agent, p->assignment->hash, source)
                            : NULL;
     const enum prepare_result result =
         get(p, state, (struct image_request){.local = present ?: kept, .source = source});
@@ -241,7 +241,7 @@ enum prepare_result container_get_image(struct preparation *p, struct container_
         return result;
     container_use(p, OWNED_IMAGE, state->image.id);
     if (quadlet_lacks_digest(p->requirements->quadlet))
-        owned_note_revision(p->agent, state->image.id, share->hash);
+        owned_note_revision(p->agent, state->image.id, share->hash, state->wanted);
     note_exposed_ports(p, &state->image);
     if (!p->requirements->job.ends)
         image_uncovered_volumes(&state->image, p->requirements->quadlet, p->file, &uncovered);

@@ -629,13 +629,14 @@ static void only_what_fleet_has_pulled_is_its_own(void **state)
     strlist_done(&used);
     strlist_add(&used, KEPT_DIGEST "c0ffee");
     assert_int_equal(owned_use_of(thing, &used), OWNED_UNUSED);
-    assert_null(owned_image_of_revision(&agent, "c0ffee"));
-    owned_note_revision(&agent, ID_B, "c0ffee");
+    assert_null(owned_image_of_revision(&agent, "c0ffee", "oci-archive:/a.tar"));
+    owned_note_revision(&agent, ID_B, "c0ffee", "oci-archive:/a.tar");
     owned_done(&agent);
     owned_load(&agent);
     thing = agent.podman.owned;
     assert_int_equal(owned_use_of(thing, &used), OWNED_NEEDED);
-    assert_string_equal(owned_image_of_revision(&agent, "c0ffee"), ID_B);
+    assert_string_equal(owned_image_of_revision(&agent, "c0ffee", "oci-archive:/a.tar"), ID_B);
+    assert_null(owned_image_of_revision(&agent, "c0ffee", "oci-archive:/b.tar"));
     owned_forget(&agent, thing);
     assert_int_equal(rmdir(directory), 0);
 }
