@@ -31,7 +31,13 @@
 struct greeting {
     uint64_t sites; /* The two tasks were made at different times, and must agree. */
     char boot_id[SCAN_SALT_SIZE + 2];
-    uint8_t has_generations;
+    uint8_t
+        flags; /* 0 from a home of version 3.1. A mirror of version 3.2 takes any flag for the first one. */
+};
+
+enum {
+    GREETING_GENERATIONS = 1 << 0,
+    GREETING_ORDINARY = 1 << 1, /* As in round_send(). */
 };
 
 enum {
@@ -258,9 +264,10 @@ static int send_shadows(const struct home *home, struct site *sites, size_t coun
 }
 
 /* Returns the offer in the host's byte order. */
-static int greet(const struct site *sites, size_t count, struct offer *ret, struct err *err)
+static int greet(const struct site *sites, size_t count, bool is_ordinary, struct offer *ret, struct err *err)
 {
-    struct greeting greeting = {.sites = hash_names(sites, count), .has_generations = true};
+    struct greeting greeting = {.sites = hash_names(sites, count),
+                                .flags = GREETING_GENERATIONS | (is_ordinary ? GREETING_ORDINARY : 0)};
     const size_t old_size = offsetof(struct offer, generation);
     struct offer offer = {0};
     int r = scan_read_boot_id(greeting.boot_id, err) ?: transfer_put(&greeting, sizeof greeting, err);
@@ -273,7 +280,7 @@ static int greet(const struct site *sites, size_t count, struct offer *ret, stru
     return r;
 }
 
-int round_send(struct site *sites, size_t count, bool is_last, struct err *err)
+int round_send(struct site *sites, size_t count, bool is_ordinary, struct err *err)
 {
     _cleanup_(home_done) struct home home = {.shadows = xcalloc(count, sizeof *home.shadows),
                                              .sites = xcalloc(count, sizeof(struct site *)),
@@ -285,10 +292,10 @@ int round_send(struct site *sites, size_t count, bool is_last, struct err *err)
     bool has_changed;
     int r;
 
-    local_copy_set_purpose(is_last ? COPY_FOR_SWITCHOVER : COPY_SPARE);
+    local_copy_set_purpose(is_ordinary ? COPY_SPARE : COPY_FOR_LAST_ROUND);
     transfer_publish(&(struct transfer_progress){0});
-    r = greet(sites, count, &home.offer, err) ?: open_data(&home, sites, count, err);
-    if (r >= 0 && !is_last)
+    r = greet(sites, count, is_ordinary, &home.offer, err) ?: open_data(&home, sites, count, err);
+    if (r >= 0 && is_ordinary)
         r = yield_shadows(&home, sites, count, err);
     for (size_t i = 0; i < count && r >= 0 && offer->flags & OFFER_FIRST; i++)
         condition_reset(&sites[i]);
@@ -367,11 +374,12 @@ static uint64_t offered_digest(const struct slots_note *note)
 }
 
 static int negotiate(struct slots *slots, const struct site *sites, size_t count, uint64_t end_slice,
-                     struct greeting *greeting, struct verdict *verdict, struct err *err)
+                     const struct greeting *greeting, struct verdict *verdict, struct err *err)
 {
-    int r = transfer_get(greeting, sizeof *greeting, err) ?: prepare_offer(slots, sites, count, err);
+    const bool has_generations = greeting->flags & GREETING_GENERATIONS;
+    int r = prepare_offer(slots, sites, count, err);
     const int flags = r | (end_slice > 0 ? OFFER_COMPARE : 0);
-    const uint64_t sent = greeting->has_generations ? (uint64_t)flags : slots->spare;
+    const uint64_t sent = has_generations ? (uint64_t)flags : slots->spare;
     const uint64_t token =
         is_last_sender(&slots->note, greeting) ? slots_spare_token(slots, sites, count) : 0;
 
@@ -379,7 +387,7 @@ static int negotiate(struct slots *slots, const struct site *sites, size_t count
         return r;
     if (greeting->sites != hash_names(sites, count))
         return err_set(err, -ESTALE, "its directories or volumes have changed during the round");
-    if (flags & OFFER_COMPARE || (greeting->has_generations && slots->generation == 0))
+    if (flags & OFFER_COMPARE || (has_generations && slots->generation == 0))
         slots->note.digest = 0;
     r = transfer_put(&(struct offer){htobe64(offered_digest(&slots->note)), htobe64(sent),
                                      htobe64(slots->generation), htobe64(token),
@@ -459,8 +467,9 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, 
     const uint64_t end_slice = is_last ? 0 : due_slices(&slots.note, moment_ms);
 
     slots.is_last = is_last;
-    local_copy_set_purpose(is_last ? COPY_FOR_SWITCHOVER : COPY_SPARE);
-    if (r >= 0 && !is_last)
+    r = r ?: transfer_get(&greeting, sizeof greeting, err);
+    local_copy_set_purpose(greeting.flags & GREETING_ORDINARY ? COPY_SPARE : COPY_FOR_LAST_ROUND);
+    if (r >= 0 && greeting.flags & GREETING_ORDINARY)
         r = yield_spare(&slots, sites, count, err);
     r = r ?: negotiate(&slots, sites, count, end_slice, &greeting, &verdict, err);
     if (r >= 0 && verdict.kind == ROUND_UNCHANGED && slots.note.digest == 0)

@@ -16,9 +16,9 @@
 
 #include "transfer/site.h"
 
-/* 'is_last': the units have stopped, and the copy is about to be installed. Both hosts search for damage, and
- * neither waits for space or gives any up. */
-int round_send(struct site *sites, size_t count, bool is_last, struct err *err);
+/* Only an ordinary round waits for space, or gives any up. The home tells the mirror whether it is one.
+ * 'is_last': the units have stopped, and the copy is about to be installed. Both hosts search for damage. */
+int round_send(struct site *sites, size_t count, bool is_ordinary, struct err *err);
 int round_receive(struct site *sites, size_t count, uint64_t tag, bool is_last, struct err *err);
 
 /* Writes what is known of the complete copy to standard output, as a struct transfer_progress. 'may_swap' is

@@ -78,7 +78,7 @@ bool local_copy_is_disk_low(int fd)
 /* The receiver of a move does not know which of the later passes is the one with stopped units. */
 static bool units_may_be_stopped(bool has_begun)
 {
-    return purpose == COPY_FOR_SWITCHOVER || (purpose == COPY_FOR_UNITS && has_begun);
+    return purpose == COPY_FOR_LAST_ROUND || (purpose == COPY_FOR_UNITS && has_begun);
 }
 
 static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_begun, struct err *err)

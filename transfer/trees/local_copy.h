@@ -11,7 +11,7 @@ struct copier;
 /* What yields to the copies of this process, and whether they wait for that (docs/design/disks.md). */
 enum copy_purpose {
     COPY_FOR_UNITS, /* The default. */
-    COPY_FOR_SWITCHOVER,
+    COPY_FOR_LAST_ROUND,
     COPY_SPARE, /* An ordinary round, or the copy that a backup reads. */
 };
 

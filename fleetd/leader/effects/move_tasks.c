@@ -9,6 +9,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/mirrors/mirrors.h"
+#include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/move/start_needs.h"
 #include "fleetd/scheduler/state.h"
@@ -64,13 +65,18 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
                        progress_of(json));
 }
 
-/* MoveTask.forces. For a round, it says that a switchover installs the copy (transfer/rounds/round.h).
+/* MoveTask.forces. For the sender of a round, it allows both hosts to give up a spare copy. For the receiver,
+ * it demands a search for damage, because a switchover installs the copy (transfer/rounds/round.h).
  * For a look, it allows the previous copy in place of a damaged one. A kept copy is never exchanged. */
-static bool forces(const struct registry *registry, const struct registry_move *move, enum move_task task)
+static bool forces(const struct leader *leader, const struct registry_move *move, enum move_task task)
 {
+    const struct registry *registry = store_registry(leader->store);
+
+    if (task == MOVE_TASK_SEND_ROUND)
+        return switchover_round_is_ordinary(leader->scheduler, move);
     if (task == MOVE_TASK_LOOK)
         return move->phase == MOVE_MIRRORING;
-    if (task != MOVE_TASK_RECEIVE_ROUND && task != MOVE_TASK_SEND_ROUND)
+    if (task != MOVE_TASK_RECEIVE_ROUND)
         return task == MOVE_TASK_CHECK_TARGET && start_prepares_data(registry, &move->group);
     for (const struct registry_move *other = registry_open_moves(registry); other != NULL;
          other = other->next)
@@ -98,7 +104,7 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     task.tag = effect->move_tag;
     task.generation = effect->move_generation;
     task.needs_both_slots = effect->move_needs_both_slots;
-    task.forces = forces(registry, move, effect->move_task);
+    task.forces = forces(asked->leader, move, effect->move_task);
     if (effect->move_task == MOVE_TASK_CHECK_TARGET ||
         (effect->move_task == MOVE_TASK_RECEIVE && move->phase == MOVE_COPYING))
         start_needs_find(registry, &move->group, true, &needs);

@@ -103,6 +103,14 @@ void switchover_review(struct scheduler *scheduler, const struct registry_move *
         run->last_round_ms = 0;
 }
 
+bool switchover_round_is_ordinary(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+
+    return run != NULL && run->last_round_ms == 0 && !stays_on_stopping_home(scheduler, mirror) &&
+           mirror_busy_move(scheduler->registry, mirror) == NULL;
+}
+
 int switchover_last_round(struct scheduler *scheduler, const struct registry_move *move, struct err *err)
 {
     const struct registry_move *mirror = registry_move(scheduler->registry, move->mirror_id);

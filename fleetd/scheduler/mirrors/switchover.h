@@ -18,3 +18,7 @@ int switchover_last_round(struct scheduler *scheduler, const struct registry_mov
 /* Orders the last round for units that do not switch over. */
 void switchover_review(struct scheduler *scheduler, const struct registry_move *mirror,
                        struct mirror_run *run);
+
+/* Whether no shutdown and no move waits for the mirror's next round. Only then may that round wait for space,
+ * or give up a spare copy. */
+bool switchover_round_is_ordinary(const struct scheduler *scheduler, const struct registry_move *mirror);
