@@ -9,7 +9,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/statfs.h>
 
 #include <cmocka.h>
 
@@ -48,13 +48,13 @@ static struct outcome {
     struct err why;
 } outcome;
 
-int __real_fstatvfs(int fd, struct statvfs *ret); /* NOLINT(bugprone-reserved-identifier) */
-int __wrap_fstatvfs(int fd, struct statvfs *ret); /* NOLINT(bugprone-reserved-identifier) */
+int __real_fstatfs(int fd, struct statfs *ret); /* NOLINT(bugprone-reserved-identifier) */
+int __wrap_fstatfs(int fd, struct statfs *ret); /* NOLINT(bugprone-reserved-identifier) */
 
-int __wrap_fstatvfs(int fd, struct statvfs *ret) /* NOLINT(bugprone-reserved-identifier) */
+int __wrap_fstatfs(int fd, struct statfs *ret) /* NOLINT(bugprone-reserved-identifier) */
 {
     const uint64_t pretended = __atomic_load_n(&free_bytes, __ATOMIC_RELAXED);
-    const int r = __real_fstatvfs(fd, ret);
+    const int r = __real_fstatfs(fd, ret);
 
     if (pretended > 0)
         ret->f_bavail = pretended / ret->f_frsize;
