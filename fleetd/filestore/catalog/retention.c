@@ -183,6 +183,13 @@ void catalog_visit(struct catalog *catalog, const struct catalog_view *view,
 
 /* ---- what clients want ---- */
 
+/* What the next catalog_decide() will say of a file that has just become protected. */
+static void keep_everywhere(struct catalog_file *file)
+{
+    file->kept = true;
+    file->crowded = 0;
+}
+
 static int check_space(const struct catalog *catalog, const struct file_id *ids, size_t count,
                        uint64_t now_ms, struct err *err)
 {
@@ -234,7 +241,7 @@ int catalog_reserve(struct catalog *catalog, const struct catalog_view *view, co
         struct catalog_file *file = catalog_get(catalog, &ids[i], view->now_ms);
 
         file->held_until_ms = view->now_ms + CATALOG_HOLD_MS;
-        file->kept = true;
+        keep_everywhere(file);
         file->failures = 0; /* A client waits, so the retries are not slowed down. */
         if (file->retry_ms > view->now_ms + 1000)
             file->retry_ms = 0;
@@ -258,6 +265,6 @@ void catalog_pin(struct catalog *catalog, const struct file_id *id)
         return;
     file->pinned_until = catalog->reviews + 1;
     file->held_until_ms = 0;
-    file->kept = true;
+    keep_everywhere(file);
     catalog->changed = true;
 }

@@ -650,6 +650,17 @@ static void test_one_crowded_voter_drops_only_its_own_copies(void **state)
     assert_string_equal(holders(1), "124");
 }
 
+static void test_a_voter_stays_for_history_that_is_needed_again(void **state)
+{
+    for (unsigned file = 1; file <= 3; file++)
+        release(file, true);
+    has_budget(2, 0);
+    pass(5000);
+    assert_false(catalog_needs_server(w.catalog, view(), 1));
+    assert_int_equal(reserve(1, false), 0);
+    assert_true(catalog_needs_server(w.catalog, view(), 1));
+}
+
 static void test_history_stays_for_a_write_that_can_never_fit(void **state)
 {
     for (unsigned file = 1; file <= 4; file++)
@@ -967,6 +978,7 @@ int main(void)
         TEST(test_the_way_back_outlasts_newer_failed_revisions),
         TEST(test_an_upload_makes_space_for_its_unpacked_copies),
         TEST(test_one_crowded_voter_drops_only_its_own_copies),
+        TEST(test_a_voter_stays_for_history_that_is_needed_again),
         TEST(test_history_stays_for_a_write_that_can_never_fit),
         TEST(test_no_disk_counts_below_the_feature_level),
         TEST(test_only_a_voter_costs_the_cluster_its_history),
