@@ -27,7 +27,7 @@
 #define RECORD_REST   "generation=%" PRIu64 " digests=%" PRIx64 ",%" PRIx64 "\n" /* Not in version 3.1. */
 #define NOTE_PATH     MOVES_DIRECTORY "/%" PRIu64 ".note"
 #define FULL_PATH     MOVES_DIRECTORY "/%" PRIu64 ".full"  /* It exists while slots_lack_space() holds. */
-#define CEDED_PATH    MOVES_DIRECTORY "/%" PRIu64 ".ceded" /* When a copy has last yielded. */
+#define CEDED_PATH    MOVES_DIRECTORY "/%" PRIu64 ".ceded" /* When a copy has yielded; a commit removes it. */
 
 /* Idle rounds spend at most this share of a processor on looking for damage. */
 #define VERIFY_SHARE 5000u
@@ -366,9 +366,11 @@ uint64_t slots_spare_token(const struct slots *slots, const struct site *sites, 
 void slots_seed(const struct site *site, int work, const char *name, const struct strlist *only)
 {
     _cleanup_(closep) int mirror = site_find_work(site, site->mirror_id), complete = -1, copy = -1;
+    _cleanup_(freep) char *ceded = xasprintf(CEDED_PATH, site->mirror_id);
     struct record record;
 
-    if (only == NULL && slots_lack_space(site->mirror_id)) /* It would fill the disk before any check. */
+    /* It would fill the disk before any check. */
+    if (only == NULL && (slots_lack_space(site->mirror_id) || access(ceded, F_OK) == 0))
         return;
     if (!record_read(site->mirror_id, &record) ||
         (renameat(mirror, slots_name(!record.slot), work, name) < 0 && mkdirat(work, name, 0700) < 0))
@@ -394,6 +396,7 @@ int slots_check_copy(const struct site *site, int copy, struct err *err)
 
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err)
 {
+    _cleanup_(freep) char *ceded = xasprintf(CEDED_PATH, slots->id);
     struct record record;
 
     for (size_t i = 0; i < count; i++) {
@@ -409,6 +412,7 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
     record = record_of_spare(slots, sites, count);
     if (record_write(slots->id, &record, err) < 0)
         return -EIO;
+    (void)unlink(ceded);
     for (size_t i = 0; i < count; i++)
         if (delete_other_place(&sites[i], slots->id, err) < 0)
             return -EIO;
