@@ -25,14 +25,23 @@
 #define HEADROOM_BYTES_MIN (UINT64_C(128) << 20) /* Above the reserve of every writer. */
 #define HEADROOM_BYTES_MAX (UINT64_C(4) << 30)
 
-#define CLAIM_NAME "%" PRIu64 "-%" PRIx64 "-%u" /* The disk's size and id, and the kind. */
+/* The disk's size and id, the kind, and the bytes. So no claim replaces one of another size. */
+#define CLAIM_NAME "%" PRIu64 "-%" PRIx64 "-%u-%" PRIu64
 
 /* The kinds of claims are those of enum disk_write. This one only says that the disk has a spare copy. */
 #define KIND_OFFER 2u
 
 struct claim {
-    uint64_t bytes; /* 0: there is none. */
     uint64_t first_ms, last_ms;
+};
+
+/* What the claims on a disk ask for, in bytes; 0: nothing. A keeper follows the smallest claim that does not
+ * fit yet: if it cannot satisfy that one, it can satisfy none, and otherwise the next one follows. */
+struct demand {
+    uint64_t of_history;
+    uint64_t of_spares; /* By a needed write, after history has had its time. */
+    bool has_unknown_size;
+    bool has_offer;
 };
 
 static const char *claims_directory;
@@ -42,25 +51,27 @@ void disk_claims_use(const char *directory)
     claims_directory = directory;
 }
 
-static char *claim_path(const struct disk_space *disk, unsigned kind)
+static char *claim_path(const struct disk_space *disk, unsigned kind, uint64_t bytes)
 {
     return claims_directory != NULL
-               ? xasprintf("%s/" CLAIM_NAME, claims_directory, disk->size, disk->id, kind)
+               ? xasprintf("%s/" CLAIM_NAME, claims_directory, disk->size, disk->id, kind, bytes)
                : NULL;
 }
 
-static struct claim claim_read(const char *path)
+/* Returns whether the claim holds. It removes one that has ended. */
+static bool claim_read(const char *path, struct claim *ret)
 {
     _cleanup_(closep) int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    struct claim claim;
 
-    if (fd < 0 || file_read_all(fd, &claim, sizeof claim) != sizeof claim ||
-        now_ms() - claim.last_ms >= DISK_CLAIM_MS)
-        return (struct claim){0};
-    return claim;
+    if (fd < 0 || file_read_all(fd, ret, sizeof *ret) != sizeof *ret)
+        return false;
+    if (now_ms() - ret->last_ms < DISK_CLAIM_MS)
+        return true;
+    (void)unlink(path);
+    return false;
 }
 
-/* Of two writers at once, one loses its claim, and repeats it at its next attempt. */
+/* A reader may remove an ended claim at this moment. Then the writer repeats it at its next attempt. */
 static bool claim_write(const char *path, const struct claim *claim)
 {
     _cleanup_(closep) int fd = -1;
@@ -72,35 +83,48 @@ static bool claim_write(const char *path, const struct claim *claim)
     return fd >= 0 && file_write_all(fd, claim, sizeof *claim) >= 0;
 }
 
-/* The largest claim of this kind that may be for the disk. */
-static struct claim claim_find(const struct disk_space *disk, unsigned kind)
+static void demand_add(struct demand *demand, unsigned kind, uint64_t bytes, const struct claim *claim)
+{
+    demand->of_history = MIN(demand->of_history ?: bytes, bytes);
+    if (kind == DISK_WRITE_NEEDED && now_ms() - claim->first_ms >= DISK_YIELD_MS)
+        demand->of_spares = MIN(demand->of_spares ?: bytes, bytes);
+}
+
+static struct demand demand_on(const struct disk_space *disk)
 {
     _cleanup_(closedirp) DIR *dir = claims_directory != NULL ? opendir(claims_directory) : NULL;
-    struct claim largest = {0};
+    struct demand demand = {0};
 
     DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *path = NULL;
         struct disk_space other = {0};
         struct claim claim;
-        unsigned its_kind;
+        uint64_t bytes;
+        unsigned kind;
 
         /* NOLINTNEXTLINE(cert-err34-c): only this module makes the names. */
-        if (sscanf(entry->d_name, CLAIM_NAME, &other.size, &other.id, &its_kind) != 3 || its_kind != kind)
+        if (sscanf(entry->d_name, CLAIM_NAME, &other.size, &other.id, &kind, &bytes) != 4)
+            continue;
+        path = claim_path(&other, kind, bytes);
+        if (!claim_read(path, &claim))
             continue;
         if (other.size != disk->size || (other.id != 0 && disk->id != 0 && other.id != disk->id))
             continue;
-        path = claim_path(&other, kind);
-        claim = claim_read(path);
-        if (claim.bytes > largest.bytes)
-            largest = claim;
+        if (kind == KIND_OFFER)
+            demand.has_offer = true;
+        else if (bytes == disk->size)
+            demand.has_unknown_size = true;
+        else if (bytes > disk->free)
+            demand_add(&demand, kind, bytes, &claim);
     }
-    return largest;
+    return demand;
 }
 
-/* A spare copy that can never fit must not hide a needed write that can. */
 uint64_t disk_claimed(const struct disk_space *disk)
 {
-    return claim_find(disk, DISK_WRITE_NEEDED).bytes ?: claim_find(disk, DISK_WRITE_SPARE).bytes;
+    const struct demand demand = demand_on(disk);
+
+    return demand.has_unknown_size ? disk->size : demand.of_history;
 }
 
 /* Each subvolume of btrfs has its own device number, and an overlay hides that of its disk. */
@@ -155,54 +179,47 @@ uint64_t disk_space_wanted(const struct disk_space *disk)
 
 static uint64_t patience_ms(const struct disk_space *disk, enum disk_write write)
 {
-    const bool has_spare = write == DISK_WRITE_NEEDED && claim_find(disk, KIND_OFFER).bytes != 0;
+    const bool has_spare = write == DISK_WRITE_NEEDED && demand_on(disk).has_offer;
 
     return has_spare ? DISK_YIELD_MS + DISK_SPARE_MS : DISK_YIELD_MS;
 }
 
 static int claim_renew(const struct disk_space *disk, uint64_t bytes, enum disk_write write)
 {
-    _cleanup_(freep) char *path = claim_path(disk, write);
-    struct claim claim = claim_read(path);
-    const uint64_t now = now_ms();
+    _cleanup_(freep) char *path = claim_path(disk, write, bytes);
+    struct claim claim;
+    const bool is_new = !claim_read(path, &claim);
 
-    if (bytes > claim.bytes)
-        claim = (struct claim){.bytes = bytes, .first_ms = now};
-    if (bytes == claim.bytes) { /* Small writes must not keep a larger claim alive. */
-        claim.last_ms = now;
-        if (!claim_write(path, &claim))
-            return -ENOSPC;
-    }
-    return now - claim.first_ms < patience_ms(disk, write) ? -EAGAIN : -ENOSPC;
+    claim.last_ms = now_ms();
+    if (is_new)
+        claim.first_ms = claim.last_ms;
+    if (!claim_write(path, &claim))
+        return -ENOSPC;
+    return claim.last_ms - claim.first_ms < patience_ms(disk, write) ? -EAGAIN : -ENOSPC;
 }
 
 int disk_space_require(const struct disk_space *disk, uint64_t bytes, enum disk_write write)
 {
-    _cleanup_(freep) char *path = claim_path(disk, write);
+    _cleanup_(freep) char *path = claim_path(disk, write, bytes);
 
     if (bytes > disk->free)
         return bytes < disk->size ? claim_renew(disk, bytes, write) : -ENOSPC;
-    if (bytes != 0 && claim_read(path).bytes == bytes)
+    if (path != NULL)
         (void)unlink(path);
     return 0;
 }
 
 uint64_t disk_claim_all(const struct disk_space *disk)
 {
-    (void)claim_renew(disk, disk->size, DISK_WRITE_NEEDED);
-    return patience_ms(disk, DISK_WRITE_NEEDED);
+    (void)claim_renew(disk, disk->size, DISK_WRITE_SPARE);
+    return patience_ms(disk, DISK_WRITE_SPARE);
 }
 
 uint64_t disk_offer_spare(const struct disk_space *disk)
 {
-    _cleanup_(freep) char *path = claim_path(disk, KIND_OFFER);
-    const struct claim claim = claim_find(disk, DISK_WRITE_NEEDED);
-    const uint64_t now = now_ms();
+    _cleanup_(freep) char *path = claim_path(disk, KIND_OFFER, 0);
+    const uint64_t bytes = demand_on(disk).of_spares;
 
-    (void)claim_write(path, &(struct claim){.bytes = 1, .last_ms = now});
-    if (claim.bytes == 0 || now - claim.first_ms < DISK_YIELD_MS)
-        return 0;
-    if (claim.bytes == disk->size) /* Any space may help, unless history has left enough. */
-        return disk->free < disk_headroom(disk) ? 1 : 0;
-    return claim.bytes - MIN(disk->free, claim.bytes);
+    (void)claim_write(path, &(struct claim){.last_ms = now_ms()});
+    return bytes != 0 ? bytes - disk->free : 0;
 }

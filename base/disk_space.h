@@ -40,7 +40,7 @@ uint64_t disk_space_wanted(const struct disk_space *disk);
 /* Whether 'bytes' are free on the disk. If not, it claims them, and fails with -EAGAIN while something may
  * still make way, and afterwards with -ENOSPC. */
 int disk_space_require(const struct disk_space *disk, uint64_t bytes, enum disk_write write);
-/* Claims all that may yield, for a needed write whose size is unknown. Returns how long it should wait. */
+/* Claims all history, for a write whose size is unknown. Returns how long it should wait. */
 uint64_t disk_claim_all(const struct disk_space *disk);
 
 /* For the keeper of a spare copy, which calls it in each round: what a needed write still lacks after history

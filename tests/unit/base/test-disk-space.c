@@ -82,7 +82,6 @@ static void test_only_its_own_success_ends_a_claim(void **state)
 {
     assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
     assert_int_equal(disk_space_require(&disk, MIB(1), DISK_WRITE_NEEDED), 0);
-    assert_int_equal(disk_space_require(&disk, MIB(250), DISK_WRITE_NEEDED), -EAGAIN);
     assert_int_equal(disk_claimed(&disk), MIB(300));
     assert_int_equal(
         disk_space_require(&(struct disk_space){disk.size, .free = MIB(400)}, MIB(300), DISK_WRITE_NEEDED),
@@ -135,12 +134,28 @@ static void test_spare_copies_yield_after_history_and_not_to_each_other(void **s
     assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -ENOSPC);
 }
 
-static void test_a_write_of_unknown_size_takes_spare_copies_only_below_the_headroom(void **state)
+static void test_a_write_of_unknown_size_takes_only_history(void **state)
 {
+    assert_int_equal(disk_offer_spare(&disk), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(5000), DISK_WRITE_SPARE), -EAGAIN);
     assert_int_equal(disk_claim_all(&disk), DISK_YIELD_MS);
+    assert_int_equal(disk_claimed(&disk), disk.size);
     clock_ms += DISK_YIELD_MS;
-    assert_int_equal(disk_offer_spare(&(struct disk_space){disk.size, .free = MIB(1200)}), 0);
-    assert_int_not_equal(disk_offer_spare(&disk), 0);
+    assert_int_equal(disk_offer_spare(&disk), 0);
+}
+
+static void test_a_large_claim_hides_no_smaller_one(void **state)
+{
+    const struct disk_space later = {disk.size, .free = MIB(400)};
+
+    assert_int_equal(disk_space_require(&disk, MIB(5000), DISK_WRITE_NEEDED), -EAGAIN);
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claimed(&disk), MIB(300));
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_offer_spare(&disk), MIB(100));
+    assert_int_equal(disk_claimed(&later), MIB(5000));
+    assert_int_equal(disk_offer_spare(&later), MIB(4600));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -154,7 +169,8 @@ int main(void)
         TEST(test_a_write_that_can_never_fit_claims_nothing),
         TEST(test_equal_disks_have_their_own_claims),
         TEST(test_spare_copies_yield_after_history_and_not_to_each_other),
-        TEST(test_a_write_of_unknown_size_takes_spare_copies_only_below_the_headroom),
+        TEST(test_a_write_of_unknown_size_takes_only_history),
+        TEST(test_a_large_claim_hides_no_smaller_one),
         TEST(test_nobody_waits_for_a_claim_that_was_not_made),
     };
 
