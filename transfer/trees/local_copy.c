@@ -13,6 +13,7 @@
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/statvfs.h>
+#include <sys/wait.h>
 #include <sys/xattr.h>
 
 #include "base/alloc.h"
@@ -50,6 +51,9 @@ struct copier {
 #define SPACE_POLL_MS 250
 #define PACE_POLL_MS  50 /* A fast disk takes less than the reserve in this time. */
 
+/* A claim alone does not limit a wait: on ZFS, the disk's size changes, and each size has its own claims. */
+#define WAIT_MS_MAX (DISK_YIELD_MS + DISK_SPARE_MS)
+
 static enum copy_purpose purpose;
 
 void local_copy_set_purpose(enum copy_purpose value)
@@ -84,6 +88,7 @@ static bool units_may_be_stopped(bool has_begun)
 static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_begun, struct err *err)
 {
     _cleanup_(freep) char *needed = size_format(size), *left = NULL, *kept = NULL;
+    const uint64_t until_ms = now_ms() + WAIT_MS_MAX;
     uint64_t space, reserve;
 
     for (;;) {
@@ -98,7 +103,7 @@ static int check_growth(int copy, uint64_t size, uint64_t replaced, bool has_beg
                                purpose == COPY_SPARE ? DISK_WRITE_SPARE : DISK_WRITE_NEEDED);
         if (r == 0)
             return 0;
-        if (r != -EAGAIN || units_may_be_stopped(has_begun))
+        if (r != -EAGAIN || units_may_be_stopped(has_begun) || now_ms() >= until_ms)
             break;
         (void)poll(NULL, 0, SPACE_POLL_MS);
     }
@@ -113,38 +118,70 @@ int local_copy_await_space(int fd, uint64_t size, struct err *err)
     return check_growth(fd, size, 0, false, err);
 }
 
-/* Returns whether it is worth waiting for. */
-static bool claim_reserve(int fd)
+/* Claims the reserves, and returns whether to wait for them. 'until_ms' is 0 while they are free. */
+static bool must_wait(const int *directories, size_t count, uint64_t *until_ms)
 {
-    const struct disk_space disk = disk_space_of(fd);
+    bool is_short = false, is_worth_it = false;
 
-    return disk_space_require(&disk, reserve_of(&disk, false), DISK_WRITE_NEEDED) == -EAGAIN;
+    for (size_t i = 0; i < count; i++) {
+        const struct disk_space disk = disk_space_of(directories[i]);
+        const int r = disk_space_require(&disk, reserve_of(&disk, false), DISK_WRITE_NEEDED);
+
+        is_short = is_short || r < 0;
+        is_worth_it = is_worth_it || r == -EAGAIN;
+    }
+    *until_ms = !is_short ? 0 : *until_ms ?: now_ms() + WAIT_MS_MAX;
+    return is_worth_it && now_ms() < *until_ms;
 }
 
+/* Passes the blocked 'signals' on to the writer's process group. Returns the writer's exit status. */
+static int pace(pid_t writer, const sigset_t *signals, const int *directories, size_t count)
+{
+    bool is_paused = false, is_ending = false;
+    uint64_t until_ms = 0;
+    int status = W_EXITCODE(EXIT_FAILURE, 0);
+
+    while (waitpid(writer, &status, WNOHANG) == 0) {
+        const bool pauses = !is_ending && must_wait(directories, count, &until_ms);
+        int number;
+
+        if (pauses != is_paused)
+            (void)kill(-writer, pauses ? SIGSTOP : SIGCONT);
+        is_paused = pauses;
+        number = sigtimedwait(signals, NULL, &(struct timespec){.tv_nsec = PACE_POLL_MS * 1000000L});
+        if (number > 0 && number != SIGCHLD) {
+            (void)kill(-writer, number);
+            is_ending = true;
+        }
+    }
+    if (is_paused)
+        (void)kill(-writer, SIGCONT);
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+/* The pacer is the writer's parent. So if it is killed, the writer's process group becomes an orphaned one,
+ * and the kernel sends SIGHUP and SIGCONT to it if it is stopped. */
 void local_copy_pace_program(const int *directories, size_t count)
 {
-    const pid_t writer = getpid();
-    bool is_paused = false;
+    sigset_t signals, before;
+    pid_t writer;
 
-    if (fork() != 0)
+    if (isatty(STDIN_FILENO)) /* Another process group could not read it. */
         return;
-    /* Only the writer's end ends this process, so the writer never stays paused. */
-    for (const int *number = (const int[]){SIGTERM, SIGINT, SIGHUP, SIGQUIT, 0}; *number != 0; number++)
-        (void)signal(*number, SIG_IGN);
-    (void)prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL);
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-        close(fd);
-    while (getppid() == writer) {
-        bool must_wait = false;
-
-        for (size_t i = 0; i < count; i++)
-            must_wait = claim_reserve(directories[i]) || must_wait;
-        if (must_wait != is_paused)
-            (void)kill(writer, must_wait ? SIGSTOP : SIGCONT);
-        is_paused = must_wait;
-        (void)poll(NULL, 0, PACE_POLL_MS);
-    }
-    _exit(EXIT_SUCCESS);
+    sigemptyset(&signals);
+    for (const int *number = (const int[]){SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGCHLD, 0}; *number != 0;
+         number++)
+        sigaddset(&signals, *number);
+    (void)signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_BLOCK, &signals, &before);
+    writer = fork();
+    if (writer >= 0) /* In both processes, because either may run first. */
+        (void)setpgid(writer, writer);
+    if (writer > 0)
+        _exit(pace(writer, &signals, directories, count));
+    if (writer == 0)
+        (void)prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL);
+    sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err)

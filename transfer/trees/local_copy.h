@@ -41,8 +41,8 @@ int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct er
 int local_copy_await_space(int fd, uint64_t size, struct err *err);
 
 /* For a program that this process is about to execute, and that writes an unknown amount into these
- * directories. A child claims the reserve whenever that is not free, and pauses the program while fleet makes
- * space. */
+ * directories. It returns in a child. The parent claims the reserve whenever that is not free, pauses the
+ * child's process group while fleet makes space, and exits with the child's status. */
 void local_copy_pace_program(const int *directories, size_t count);
 
 /* Whether less than half of that reserve is left on the disk of 'fd'. The data may grow after the check
