@@ -40,7 +40,7 @@ struct claim {
 struct demand {
     uint64_t of_history;
     uint64_t of_spares; /* By a needed write, after history has had its time. */
-    bool has_unknown_size;
+    uint64_t largest;   /* Even if it fits: the keeper may have measured the disk a while ago. */
     bool has_offer;
 };
 
@@ -110,11 +110,9 @@ static struct demand demand_on(const struct disk_space *disk)
             continue;
         if (other.size != disk->size || (other.id != 0 && disk->id != 0 && other.id != disk->id))
             continue;
-        if (kind == KIND_OFFER)
-            demand.has_offer = true;
-        else if (bytes == disk->size)
-            demand.has_unknown_size = true;
-        else if (bytes > disk->free)
+        demand.has_offer = demand.has_offer || kind == KIND_OFFER;
+        demand.largest = MAX(demand.largest, bytes);
+        if (bytes > disk->free)
             demand_add(&demand, kind, bytes, &claim);
     }
     return demand;
@@ -124,7 +122,7 @@ uint64_t disk_claimed(const struct disk_space *disk)
 {
     const struct demand demand = demand_on(disk);
 
-    return demand.has_unknown_size ? disk->size : demand.of_history;
+    return demand.largest == disk->size || demand.of_history == 0 ? demand.largest : demand.of_history;
 }
 
 /* Each subvolume of btrfs has its own device number, and an overlay hides that of its disk. */

@@ -155,6 +155,7 @@ static void test_a_large_claim_hides_no_smaller_one(void **state)
     clock_ms += DISK_YIELD_MS;
     assert_int_equal(disk_offer_spare(&disk), MIB(100));
     assert_int_equal(disk_claimed(&later), MIB(5000));
+    assert_int_equal(disk_claimed(&(struct disk_space){disk.size, .free = MIB(5500)}), MIB(5000));
     assert_int_equal(disk_offer_spare(&later), MIB(4600));
 }
 
