@@ -4,6 +4,7 @@
 #include <config.h>
 
 #include "fleetd/scheduler/liveness/failure_detector.h"
+#include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/reboots/queue.h"
 #include "tests/unit/scheduler/mirror-world.h"
 
@@ -431,12 +432,14 @@ static void test_a_unit_that_cannot_move_gets_its_last_round(void **state)
 
     begin(AUTOMATIC);
     becomes(w, "b", CORDONED);
+    assert_true(switchover_round_is_ordinary(w->scheduler, mirror()));
     systemd_stops();
     pass(2000);
     assert_false(may_go_down());
     reports(w, "a", DB, "inactive");
     stopped_ms = w->now_ms;
     pass(2000);
+    assert_false(switchover_round_is_ordinary(w->scheduler, mirror()));
     assert_true(may_go_down() && home() == 'a' && copy_on("b", mirror()->id)->moment_ms >= stopped_ms);
 }
 
