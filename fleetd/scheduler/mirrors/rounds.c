@@ -289,8 +289,9 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
     } else if (has_failed(s.scheduler, attempt)) {
         run->copy.is_current = false;
         /* An update restarts the units, which spoils a round. The update's rollout must await the next one.
-         */
-        if (attempt->tag != mirror_tag_now(s.scheduler, s.move, NULL))
+         * Likewise, a shutdown must await a round that has begun as its last one. */
+        if (attempt->tag != mirror_tag_now(s.scheduler, s.move, NULL) ||
+            attempt->begin_ms < run->last_round_ms)
             end_job(run);
         else
             fail(s.scheduler, run, interval_ms);

@@ -443,6 +443,28 @@ static void test_a_unit_that_cannot_move_gets_its_last_round(void **state)
     assert_true(may_go_down() && home() == 'a' && copy_on("b", mirror()->id)->moment_ms >= stopped_ms);
 }
 
+static void test_an_earlier_round_does_not_fail_as_the_last_one(void **state)
+{
+    const unsigned *const sent = &host("a")->asked[MOVE_TASK_SEND_ROUND];
+    uint64_t stopped_ms;
+
+    begin(AUTOMATIC);
+    becomes(w, "b", CORDONED);
+    host("a")->delay_ms[MOVE_TASK_SEND_ROUND] = 4000;
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    pass(1000);
+    for (const unsigned before = *sent; *sent == before;)
+        pass(STEP_MS);
+    systemd_stops();
+    reports(w, "a", DB, "inactive");
+    stopped_ms = w->now_ms;
+    pass(5000);
+    assert_false(may_go_down());
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
+    pass(5000);
+    assert_true(may_go_down() && copy_on("b", mirror()->id)->moment_ms >= stopped_ms);
+}
+
 static void test_a_write_after_the_last_round_is_kept(void **state)
 {
     begin(AUTOMATIC);
@@ -930,6 +952,7 @@ int main(void)
         TEST(test_a_shutdown_without_logind_switches_over),
         TEST(test_a_cancelled_shutdown_does_not_use_up_the_switchover),
         TEST(test_a_unit_that_cannot_move_gets_its_last_round),
+        TEST(test_an_earlier_round_does_not_fail_as_the_last_one),
         TEST(test_a_write_after_the_last_round_is_kept),
         TEST(test_a_home_without_a_last_round_is_awaited),
         TEST(test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed),
