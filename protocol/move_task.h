@@ -53,6 +53,9 @@ enum move_task {
     /* The following ones need a machine with MOVE_EXAMINE_LEVEL. They change nothing. */
     MOVE_TASK_EXAMINE, /* The home compares its data with the mirror's copy: "condition" in the reply. */
     MOVE_TASK_DIGEST,  /* "digest" in the reply is that of MOVE_TASK_TAKE_OVER while the data is unchanged. */
+    /* Since FEATURE_LEVEL_TRIMS. For both machines of a kept mirror: deletes its shadow and its spare slot.
+     */
+    MOVE_TASK_TRIM,
     MOVE_TASK_COUNT,
 };
 

@@ -212,6 +212,7 @@ static int run(enum move_task task, const struct options *options, struct site *
     case MOVE_TASK_BECOME_MIRROR: return slots_adopt(sites, count, err);
     case MOVE_TASK_EXAMINE: return examine(sites, count, options->generation, err);
     case MOVE_TASK_DIGEST: return digest(sites, count, err);
+    case MOVE_TASK_TRIM: return slots_trim(sites, count, err);
     default: return err_set(err, -EINVAL, "this version does not know the task");
     }
 }

@@ -180,6 +180,8 @@
 #define FEATURE_LEVEL_DEVICES 15u
 /* The record of a restore (MOVE_RESTORE), and HostRequest.is_dry_run. */
 #define FEATURE_LEVEL_RESTORES 15u
+/* MOVE_TASK_TRIM. */
+#define FEATURE_LEVEL_TRIMS 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -503,15 +503,48 @@ int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err
 
 /* The rosters, backlogs and stamps of a large tree take much of /run. The pattern also matches FULL_PATH and
  * CEDED_PATH. */
-static void forget_home(uint64_t id)
+static void forget_rosters(uint64_t id)
 {
     _cleanup_(freep) char *pattern = xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".[0-9a-f]*", id);
     _cleanup_(globfree) glob_t found = {0};
 
-    condition_forget(id);
     (void)glob(pattern, GLOB_NOSORT, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++)
         (void)unlink(found.gl_pathv[i]);
+}
+
+static void forget_home(uint64_t id)
+{
+    condition_forget(id);
+    forget_rosters(id);
+}
+
+int slots_delete_spares(const struct slots *slots, const struct site *sites, size_t count, struct err *err)
+{
+    const char *complete = slots_name(!slots->spare);
+    const bool is_intact =
+        slots->has_copy && slots->digests[!slots->spare] == slots_digest(sites, count, complete);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(closep) int work = site_find_work(&sites[i], slots->id),
+                              copy = site_open_at(work, complete);
+
+        if (work < 0)
+            continue;
+        if (state_tree_delete_at(work, SITE_SHADOW, err) < 0 ||
+            (is_intact && copy >= 0 && state_tree_delete_at(work, slots_name(slots->spare), err) < 0))
+            return site_blame(&sites[i], -EIO, err);
+        (void)unlinkat(sites[i].parent, sites[i].work, AT_REMOVEDIR);
+    }
+    return 0;
+}
+
+int slots_trim(struct site *sites, size_t count, struct err *err)
+{
+    struct slots slots;
+
+    forget_rosters(sites[0].mirror_id);
+    return slots_open(&slots, sites, count, err) ?: slots_delete_spares(&slots, sites, count, err);
 }
 
 int slots_check_spare(struct site *sites, size_t count, struct err *err)

@@ -93,6 +93,11 @@ int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err
 /* Deletes the shadows, too. */
 int slots_delete(struct site *sites, size_t count, struct err *err);
 
+/* MOVE_TASK_TRIM, and its part after slots_open(). They delete the shadows. They delete a site's spare slot
+ * only if the site has the complete one, and that is as its round has left it. */
+int slots_trim(struct site *sites, size_t count, struct err *err);
+int slots_delete_spares(const struct slots *slots, const struct site *sites, size_t count, struct err *err);
+
 /* Locates the sites, and fails if slots_delete() would delete the only copy of one. */
 int slots_check_spare(struct site *sites, size_t count, struct err *err);
 

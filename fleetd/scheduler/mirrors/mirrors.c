@@ -296,6 +296,8 @@ static void review(struct scheduler *scheduler, const struct registry_move *mirr
         review_mirroring(&s);
     else if (mirror->phase == MOVE_REPLACED)
         review_replaced(&s);
+    else if (mirror->phase == MOVE_KEPT)
+        mirror_trim_files(scheduler, mirror, run, out);
     else if (mirror->phase == MOVE_OBSOLETE && mirror_delete_files(scheduler, mirror, run, out))
         propose_phase(&s, MOVE_FORGOTTEN);
     run->is_behind = mirror_is_behind(scheduler, mirror, run);

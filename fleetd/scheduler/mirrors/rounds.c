@@ -335,15 +335,34 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
         run->due_ms = scheduler->now_ms + 1;
 }
 
+static bool may_delete(const struct scheduler *scheduler, const struct registry_move *mirror,
+                       struct mirror_run *run)
+{
+    if (has_failed(scheduler, &run->attempt))
+        fail(scheduler, run, RECHECK_MS);
+    return scheduler->now_ms >= run->retry_ms && mirror_busy_move(scheduler->registry, mirror) == NULL;
+}
+
+void mirror_trim_files(struct scheduler *scheduler, const struct registry_move *mirror,
+                       struct mirror_run *run, struct effects *out)
+{
+    const struct attempt_step s = {scheduler, mirror, &run->attempt, out};
+
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_TRIMS || !may_delete(scheduler, mirror, run))
+        return;
+    if (attempt_can_ask(scheduler, mirror->from))
+        (void)attempt_on_source(s, MOVE_TASK_TRIM);
+    if (attempt_can_ask(scheduler, mirror->to))
+        (void)attempt_on_target(s, MOVE_TASK_TRIM);
+}
+
 bool mirror_delete_files(struct scheduler *scheduler, const struct registry_move *mirror,
                          struct mirror_run *run, struct effects *out)
 {
     const struct attempt_step s = {scheduler, mirror, &run->attempt, out};
     bool has_source, has_target;
 
-    if (has_failed(scheduler, &run->attempt))
-        fail(scheduler, run, RECHECK_MS);
-    if (scheduler->now_ms < run->retry_ms || mirror_busy_move(scheduler->registry, mirror) != NULL)
+    if (!may_delete(scheduler, mirror, run))
         return false;
     has_source = attempt_machine_is_removed(scheduler, mirror->from) ||
                  (attempt_can_ask(scheduler, mirror->from) && attempt_on_source(s, MOVE_TASK_DISCARD));

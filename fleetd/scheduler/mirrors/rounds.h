@@ -15,3 +15,6 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
 /* Returns whether both machines have deleted their files, or were removed. */
 bool mirror_delete_files(struct scheduler *scheduler, const struct registry_move *mirror,
                          struct mirror_run *run, struct effects *out);
+/* Both machines of a kept mirror delete all but its complete copy. New sessions repeat that. */
+void mirror_trim_files(struct scheduler *scheduler, const struct registry_move *mirror,
+                       struct mirror_run *run, struct effects *out);

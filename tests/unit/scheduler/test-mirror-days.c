@@ -465,6 +465,32 @@ static void test_an_earlier_round_does_not_fail_as_the_last_one(void **state)
     assert_true(may_go_down() && copy_on("b", mirror()->id)->moment_ms >= stopped_ms);
 }
 
+static void test_a_kept_mirror_is_trimmed_on_both_machines(void **state)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    unsigned asked;
+
+    begin(MANUAL);
+    assert_int_equal(host("a")->asked[MOVE_TASK_TRIM] + host("b")->asked[MOVE_TASK_TRIM], 0);
+    host("b")->fails[MOVE_TASK_TRIM] = true;
+    body.id = mirror()->id;
+    body.phase = MOVE_KEPT;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    applies(w, &command);
+    pass(1000);
+    assert_int_equal(host("a")->asked[MOVE_TASK_TRIM], 1);
+    assert_int_equal(host("b")->asked[MOVE_TASK_TRIM], 1);
+    host("b")->fails[MOVE_TASK_TRIM] = false;
+    pass(10000);
+    asked = host("b")->asked[MOVE_TASK_TRIM];
+    assert_int_equal(asked, 2);
+    pass(60000);
+    assert_int_equal(host("b")->asked[MOVE_TASK_TRIM], asked);
+    assert_int_equal(registry_move(w->registry, body.id)->phase, MOVE_KEPT);
+}
+
 static void test_a_write_after_the_last_round_is_kept(void **state)
 {
     begin(AUTOMATIC);
@@ -953,6 +979,7 @@ int main(void)
         TEST(test_a_cancelled_shutdown_does_not_use_up_the_switchover),
         TEST(test_a_unit_that_cannot_move_gets_its_last_round),
         TEST(test_an_earlier_round_does_not_fail_as_the_last_one),
+        TEST(test_a_kept_mirror_is_trimmed_on_both_machines),
         TEST(test_a_write_after_the_last_round_is_kept),
         TEST(test_a_home_without_a_last_round_is_awaited),
         TEST(test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed),
