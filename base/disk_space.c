@@ -28,7 +28,8 @@
 /* The disk's size and id, the kind, and the bytes. So no claim replaces one of another size. */
 #define CLAIM_NAME "%" PRIu64 "-%" PRIx64 "-%u-%" PRIu64
 
-/* The kinds of claims are those of enum disk_write. This one only says that the disk has a spare copy. */
+/* The kinds of claims are those of enum disk_write. This one only says that a mirror uses the disk. It
+ * does not end, because the next round may be hours away. */
 #define KIND_OFFER 2u
 
 struct claim {
@@ -90,6 +91,12 @@ static void demand_add(struct demand *demand, unsigned kind, uint64_t bytes, con
         demand->of_spares = MIN(demand->of_spares ?: bytes, bytes);
 }
 
+static bool may_be_same(const struct disk_space *a, const struct disk_space *b)
+{
+    return a->size == b->size && (a->id == 0 || b->id == 0 || a->id == b->id);
+}
+
+/* 'disk' NULL: on all disks, whatever they have free. */
 static struct demand demand_on(const struct disk_space *disk)
 {
     _cleanup_(closedirp) DIR *dir = claims_directory != NULL ? opendir(claims_directory) : NULL;
@@ -98,7 +105,7 @@ static struct demand demand_on(const struct disk_space *disk)
     DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *path = NULL;
         struct disk_space other = {0};
-        struct claim claim;
+        struct claim claim = {0};
         uint64_t bytes;
         unsigned kind;
 
@@ -106,13 +113,13 @@ static struct demand demand_on(const struct disk_space *disk)
         if (sscanf(entry->d_name, CLAIM_NAME, &other.size, &other.id, &kind, &bytes) != 4)
             continue;
         path = claim_path(&other, kind, bytes);
-        if (!claim_read(path, &claim))
+        if (kind != KIND_OFFER && !claim_read(path, &claim))
             continue;
-        if (other.size != disk->size || (other.id != 0 && disk->id != 0 && other.id != disk->id))
+        if (disk != NULL && !may_be_same(disk, &other))
             continue;
         demand.has_offer = demand.has_offer || kind == KIND_OFFER;
         demand.largest = MAX(demand.largest, bytes);
-        if (bytes > disk->free)
+        if (bytes > (disk != NULL ? disk->free : 0))
             demand_add(&demand, kind, bytes, &claim);
     }
     return demand;
@@ -218,6 +225,11 @@ uint64_t disk_offer_spare(const struct disk_space *disk)
     _cleanup_(freep) char *path = claim_path(disk, KIND_OFFER, 0);
     const uint64_t bytes = demand_on(disk).of_spares;
 
-    (void)claim_write(path, &(struct claim){.last_ms = now_ms()});
+    (void)claim_write(path, &(struct claim){0});
     return bytes != 0 ? bytes - disk->free : 0;
+}
+
+bool disk_spares_are_claimed(void)
+{
+    return demand_on(NULL).of_spares != 0;
 }

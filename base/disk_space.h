@@ -44,5 +44,7 @@ int disk_space_require(const struct disk_space *disk, uint64_t bytes, enum disk_
 uint64_t disk_claim_all(const struct disk_space *disk);
 
 /* For the keeper of a spare copy, which calls it in each round: what a needed write still lacks after history
- * has had its time. 0: nothing. Writers on this disk wait longer from now on. */
+ * has had its time. 0: nothing. Writers on this disk wait longer from now on, until the next boot. */
 uint64_t disk_offer_spare(const struct disk_space *disk);
+/* Whether a needed write on any disk still has a claim after history has had its time. Reads only /run. */
+bool disk_spares_are_claimed(void);

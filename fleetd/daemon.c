@@ -168,7 +168,7 @@ static void on_chores(uv_timer_t *timer)
         leader_tick(parts->leader);
         file_store_tick(parts->file_store);
         stream_gateway_tick(api_service_gateway(parts->api_service));
-        worker_tick_streams(parts->worker, now_ms());
+        worker_tick(parts->worker, now_ms());
     }
     status_update(parts->status);
     heap_tick();

@@ -81,6 +81,7 @@ struct host_health {
     uint64_t full_disk_free;
     char disk_uses[300], disk_advice[240]; /* For people; "": unknown. */
     bool disk_uses_pending;
+    bool claims_spares;     /* As in HostHealth. */
     bool private_ports;     /* The value of the setting that it follows. */
     bool all_ports;         /* That value is "all". */
     unsigned open_ports;    /* Its private ports that other hosts can reach. */

@@ -61,6 +61,7 @@ struct worker {
 
     bool asks_configured;    /* The leader is also looked for at the addresses of the option "join". */
     bool asks_for_machines;  /* A heartbeat of this session has asked for the machines' addresses. */
+    bool claims_spares;      /* As in HostHealth. */
     unsigned voters_to_set;  /* The number of voters that the leader is yet to be told; 0: none. */
     uint64_t refused_log_ms; /* When the journal was told last that the leader refuses this host; 0: never. */
 };

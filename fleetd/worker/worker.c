@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/times.h"
@@ -315,6 +316,7 @@ static void fill_health(Fleet__HostHealth *health, void *data)
     health->disk_low = state->disk_low;
     health->disk_free = state->disk_low ? state->disk_free : 0;
     disks_fill_health(usage_disks(worker->usage), health);
+    health->claims_spares = worker->claims_spares;
     health->routed_ranges = state->routed_ranges;
     health->reboot_required = state->reboot_required;
     health->findings = (char *)state->findings;
@@ -652,8 +654,19 @@ Fleet__UnitReport *const *worker_reports(const struct worker *worker, size_t *re
     return worker->reports.items;
 }
 
-void worker_tick_streams(struct worker *worker, uint64_t now_ms)
+/* The writer waits only DISK_SPARE_MS for the round, so the leader learns of its claim at once. */
+static void follow_claims(struct worker *worker)
 {
+    const bool has_claimed = worker->claims_spares;
+
+    worker->claims_spares = disk_spares_are_claimed();
+    if (worker->claims_spares && !has_claimed && worker->uplink != NULL)
+        uplink_send_heartbeat(worker->uplink);
+}
+
+void worker_tick(struct worker *worker, uint64_t now_ms)
+{
+    follow_claims(worker);
     streams_expire(&worker->streams, now_ms);
     if (worker->uplink != NULL)
         stream_requests_check(&worker->stream_requests, worker->uplink, now_ms);

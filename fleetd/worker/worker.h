@@ -65,4 +65,4 @@ bool worker_is_connected(const struct worker *worker);     /* Whether the sessio
 Fleet__UnitReport *const *worker_reports(const struct worker *worker, size_t *ret_count);
 
 struct streams *worker_streams(struct worker *worker);
-void worker_tick_streams(struct worker *worker, uint64_t now_ms);
+void worker_tick(struct worker *worker, uint64_t now_ms);

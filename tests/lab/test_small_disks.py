@@ -8,14 +8,16 @@ import os
 import random
 import re
 import threading
+import time
 
 from containers import Image, base_layer, give_podman, has_image, make_tar, set_up_podman, write_quadlet
 from fleet import Cluster
 from lab import Host, wait_until
 from test_backup_addon import add_backup, save, set_up_vault, tool
 from test_file_store import holders, runs, write_app
-from test_mirrors import AUTOMATIC, CHECK_COPY, ask, complete_slot, copies, ledger, problem, start_ledger, wait_rounds, wait_start
-from test_moves import DB, sh
+from test_mirrors import (AUTOMATIC, CHECK_COPY, ask, complete_slot, copies, ledger, problem, start_ledger, unit_file,
+                          wait_rounds, wait_start)
+from test_moves import DB, ctl, sh
 from testing import Needs, lab_test
 
 TOPIC = "streams"
@@ -131,13 +133,16 @@ def test_a_shadow_yields_to_a_release(cluster: Cluster) -> None:
     home, mirror = start_ledger(cluster)
     sh(home, "head -c 150M /dev/urandom >/var/lib/db/large")
     wait_until(lambda: len(list(mirror.root.glob("var/lib/.fleet-move-*/[01]/large"))), 60, "both slots", accept=(2).__eq__)
+    ctl(cluster, "apply", unit_file(cluster, "MirrorIntervalSec=4min"))
     write_app(home, "web", 40)
+    wait_until(lambda: time.time() - max(note.stat().st_mtime for note in mirror.root.glob("run/fleet/moves/*.note")) > 35, 90,
+               "the last round to be older than any claim")
     leave_free(home, 110)
     cluster.ctl(home, "apply", "/root/web", timeout=120)
     assert "Deleting the shadow of the mirror of db: a release" in sh(home, "journalctl -o cat -p warning")
     sh(mirror, "test -s $0/large", complete_slot(mirror))
     sh(home, f"rm {FILLER}; touch /var/lib/db/later")
-    wait_until(lambda: list(mirror.root.glob("var/lib/.fleet-move-*/[01]/later")), 120, "the next round")
+    wait_until(lambda: list(mirror.root.glob("var/lib/.fleet-move-*/[01]/later")), 330, "the next round")
 
 
 @lab_test(tier="long", deadline_s=1800)

@@ -303,7 +303,8 @@ bool slots_note_space(const struct site *sites, size_t count, int result)
     return lacks_space;
 }
 
-/* A copy stays if the write would not fit even without it. */
+/* A copy stays if the write would not fit even without it. The offer also covers one that this round creates.
+ */
 static bool is_claimed(const struct site *sites, size_t count, const char *name)
 {
     uint64_t lack = 0, bytes = 0;
@@ -311,9 +312,11 @@ static bool is_claimed(const struct site *sites, size_t count, const char *name)
     for (size_t i = 0; i < count; i++) {
         _cleanup_(closep) int copy = slots_open_copy(&sites[i], sites[i].mirror_id, name);
         _cleanup_(scan_done) struct scan scan = {0};
-        const struct disk_space disk = disk_space_of(copy);
+        const struct disk_space disk = disk_space_of(sites[i].parent);
         const uint64_t its_lack = disk.size != 0 ? disk_offer_spare(&disk) : 0;
 
+        if (copy < 0)
+            continue;
         if (its_lack > 0 && scan_tree(&scan, copy, &(struct err){0}) >= 0)
             bytes += scan.disk_bytes;
         lack = MAX(lack, its_lack);

@@ -4,8 +4,10 @@
 #include "fleetd/scheduler/mirrors/rounds.h"
 
 #include "base/cleanup.h"
+#include "base/disk_space.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/mirrors/choice.h"
+#include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/move/trial.h"
 
@@ -157,15 +159,32 @@ static enum mirror_job due_last_round(struct attempt_step s, struct mirror_run *
     return MIRROR_ROUND;
 }
 
+static bool claims_spares(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return host != NULL && host->health.claims_spares;
+}
+
+/* Only an ordinary round gives up a spare copy. A machine may claim for ever, so such rounds have a limit. */
+static bool is_claimed(struct attempt_step s, const struct mirror_run *run)
+{
+    if (run->claim_ms != 0 && s.scheduler->now_ms < run->claim_ms + DISK_CLAIM_MS)
+        return false;
+    return (claims_spares(s.scheduler, run->from) || claims_spares(s.scheduler, run->to)) &&
+           switchover_round_is_ordinary(s.scheduler, s.move);
+}
+
 static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
                                  const struct registry_unit *owner, uint64_t interval_ms, uint64_t waited_ms)
 {
     const bool is_outdated = run->round_ms == 0 || run->round_ms < run->last_round_ms || run->failures > 0 ||
                              run->lacking_ms != 0 || (run->tag != 0 && run->tag != run->copy.tag);
     const uint64_t due_ms = later_ms(run->retry_ms, is_outdated ? 0 : run->round_ms + interval_ms);
+    const bool is_for_claim = is_claimed(s, run);
     int r;
 
-    if (s.scheduler->now_ms < due_ms) {
+    if (s.scheduler->now_ms < due_ms && !is_for_claim) {
         run->due_ms = earlier_ms(run->due_ms, due_ms);
         return MIRROR_IDLE;
     }
@@ -182,6 +201,8 @@ static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
     }
     set_tag(s, run);
     run->attempt.needs_both_slots = !run->copy.exists && mirror_replaces_full_one(s.scheduler, s.move);
+    if (r == 0 && is_for_claim)
+        run->claim_ms = s.scheduler->now_ms;
     return r == 0 ? MIRROR_ROUND : MIRROR_IDLE;
 }
 
@@ -287,6 +308,8 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
         run->failures = 0;
         end_job(run);
     } else if (has_failed(s.scheduler, attempt)) {
+        const bool may_have_yielded = attempt->begin_ms == run->claim_ms && run->last_round_ms == 0;
+
         run->copy.is_current = false;
         /* An update restarts the units, which spoils a round. The update's rollout must await the next one.
          * Likewise, a shutdown must await a round that has begun as its last one. */
@@ -295,6 +318,9 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
             end_job(run);
         else
             fail(s.scheduler, run, interval_ms);
+        /* An earlier attempt would fail, too, and the one after it would wait for a whole interval. */
+        if (may_have_yielded && interval_ms > DISK_CLAIM_MS)
+            run->retry_ms = s.scheduler->now_ms + DISK_CLAIM_MS;
     } else {
         run->due_ms = earlier_ms(run->due_ms, s.scheduler->now_ms + ATTEMPT_POLL_MS);
     }

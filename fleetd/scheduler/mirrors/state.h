@@ -39,6 +39,7 @@ struct mirror_run {
     uint64_t round_ms;      /* When the last good round began, in the present sessions; 0: there was none. */
     uint64_t pause_ms;      /* Of the last round that froze the units. */
     uint64_t last_round_ms; /* A shutdown needs a copy from after this time; 0: its units have not stopped. */
+    uint64_t claim_ms;      /* When a round has last begun for a claim on a disk; 0: none has. */
     uint64_t waiting_ms;    /* Since when its round is due, and other rounds have the turn; 0: it is not. */
 
     /* migrations.h */

@@ -76,6 +76,7 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
         health.disk_free = message->disk_free;
         copy_error(health.full_disk, sizeof health.full_disk, message->full_disk);
         health.full_disk_free = message->full_disk_free;
+        health.claims_spares = message->claims_spares;
         low_disk_take_uses(scheduler, machine_id, message, &health);
         health.routed_ranges = message->routed_ranges;
         health.reboot_required = message->reboot_required;

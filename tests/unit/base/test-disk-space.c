@@ -159,6 +159,22 @@ static void test_a_large_claim_hides_no_smaller_one(void **state)
     assert_int_equal(disk_offer_spare(&later), MIB(4600));
 }
 
+static void test_a_writer_calls_for_a_spare_copy_long_after_its_round(void **state)
+{
+    assert_int_equal(disk_offer_spare(&disk), 0);
+    assert_int_equal(disk_space_require(&disk, MIB(900), DISK_WRITE_SPARE), -EAGAIN);
+    clock_ms += DISK_YIELD_MS;
+    assert_false(disk_spares_are_claimed());
+    clock_ms += 100 * DISK_CLAIM_MS;
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_false(disk_spares_are_claimed());
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_true(disk_spares_are_claimed());
+    clock_ms += DISK_CLAIM_MS;
+    assert_false(disk_spares_are_claimed());
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -172,6 +188,7 @@ int main(void)
         TEST(test_spare_copies_yield_after_history_and_not_to_each_other),
         TEST(test_a_write_of_unknown_size_takes_only_history),
         TEST(test_a_large_claim_hides_no_smaller_one),
+        TEST(test_a_writer_calls_for_a_spare_copy_long_after_its_round),
         TEST(test_nobody_waits_for_a_claim_that_was_not_made),
     };
 

@@ -450,7 +450,7 @@ static void test_an_earlier_round_does_not_fail_as_the_last_one(void **state)
 
     begin(AUTOMATIC);
     becomes(w, "b", CORDONED);
-    host("a")->delay_ms[MOVE_TASK_SEND_ROUND] = 4000;
+    host("a")->delay_ms[MOVE_TASK_SEND_ROUND] = host("b")->delay_ms[MOVE_TASK_RECEIVE_ROUND] = 4000;
     host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
     pass(1000);
     for (const unsigned before = *sent; *sent == before;)
@@ -489,6 +489,42 @@ static void test_a_kept_mirror_is_trimmed_on_both_machines(void **state)
     pass(60000);
     assert_int_equal(host("b")->asked[MOVE_TASK_TRIM], asked);
     assert_int_equal(registry_move(w->registry, body.id)->phase, MOVE_KEPT);
+}
+
+static void claims(const char *name, bool claims_spares)
+{
+    Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
+
+    health.claims_spares = claims_spares;
+    scheduler_set_health(w->scheduler, machine_of(w, name)->id, &health);
+}
+
+static void test_a_claim_starts_a_round_at_most_twice_a_minute(void **state)
+{
+    unsigned before;
+
+    begin(DATA("db") "MirrorIntervalSec=10min\n");
+    before = rounds();
+    claims("c", true);
+    pass(5000);
+    assert_int_equal(rounds(), before);
+    claims("b", true);
+    pass(2000);
+    assert_int_equal(rounds(), before + 1);
+    pass(27000);
+    assert_int_equal(rounds(), before + 1);
+    claims("b", false);
+    claims("a", true);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true; /* Its shadow yields. */
+    before = host("a")->asked[MOVE_TASK_SEND_ROUND];
+    pass(5000);
+    claims("a", false);
+    pass(20000);
+    assert_int_equal(host("a")->asked[MOVE_TASK_SEND_ROUND], before + 1);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
+    before = rounds();
+    pass(60000);
+    assert_int_equal(rounds(), before + 1);
 }
 
 static void test_a_write_after_the_last_round_is_kept(void **state)
@@ -980,6 +1016,7 @@ int main(void)
         TEST(test_a_unit_that_cannot_move_gets_its_last_round),
         TEST(test_an_earlier_round_does_not_fail_as_the_last_one),
         TEST(test_a_kept_mirror_is_trimmed_on_both_machines),
+        TEST(test_a_claim_starts_a_round_at_most_twice_a_minute),
         TEST(test_a_write_after_the_last_round_is_kept),
         TEST(test_a_home_without_a_last_round_is_awaited),
         TEST(test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed),
