@@ -86,7 +86,7 @@ int main(int argc, char **argv)
 {
     const char *verb = argc > 1 ? argv[1] : "";
     const bool only_check = str_has_prefix(verb, "check-");
-    const char *what = only_check ? verb + strlen("check-") : verb;
+    const char *what = only_check ? strchr(verb, '-') + 1 : verb;
     const bool is_volume = argc == 3 && streq(verb, "check-volume");
     const bool only_spare = streq(what, "spare-displaced"),
                is_displaced = only_spare || streq(what, "displaced");
