@@ -111,7 +111,7 @@ def test_needed_data_is_deleted_only_by_force(cluster: Cluster) -> None:
         restore(host, number, data)
     host.run(["rm", "/var/lib/member-2/rows"])
     user.says("clean --what=moved member@2.service", "may be the only copy", code=1)
-    user.says("clean --what=moved --force member@1.service", f"cleaned on {host.name}: deleted 2 earlier copies")
+    user.says("clean --what=moved member@1.service", f"cleaned on {host.name}: deleted 2 earlier copies")
     assert displaced() == [f".fleet-move-{ID}9-member-2"] and (host.root / "var/lib/member-1/rows").exists()
 
     needs = "web.service of application shop needs the data of db/"
@@ -183,7 +183,7 @@ def test_clean_deletes_the_displaced_data_of_a_volume(cluster: Cluster) -> None:
     restore(user.host, 0, "volume:a")
     for number, what in enumerate(("moved", "state"), 1):
         restore(user.host, number, "volume:a")
-        user.says(f"clean --what={what} --force db", "deleted 1 earlier copy")
+        user.says(f"clean --what={what} db", "deleted 1 earlier copy")
         assert not list((user.host.root / "var/lib/containers/storage/volumes").glob(".fleet-move-*"))
 
 
@@ -206,10 +206,10 @@ def test_clean_deletes_what_a_restore_has_left_on_a_former_home(cluster: Cluster
 
     retire(former, 1)
     user.says("clean --what=state other", "db.service has data of the same name")
-    user.says("clean --what=moved --force db")
+    user.says("clean --what=moved db")
     assert copies(former) == 1, "the home's volume is empty, so that is the only copy"
     restore(home, 0, "volume:a")
-    user.says("clean --what=moved --force db", "deleted 1 earlier copy")
+    user.says("clean --what=moved db", "deleted 1 earlier copy")
     retire(former, 2)
     user.says("clean --what=state db", f"cleaned on {former.name}: deleted 1 earlier copy")
     assert copies(former) == 0
