@@ -724,10 +724,14 @@ static void a_releaser_gets_no_entry_hosts(void **state)
           NULL);
     place(world, "proxy.service", ID_A);
     fake_scheduler_report(&world->scheduler, "proxy.service", ID_A, "active", true);
+    assert_int_equal(send_as(world, &root, "PATCH", "machines",
+                             "[{\"op\":\"add\",\"path\":\"/" ID_A "/metadata/outer_ipv4\","
+                             "\"value\":{\"value\":\"203.0.113.1\"}}]"),
+                     204);
     assert_int_equal(send_as(world, &root, "GET", "urls/" WEB, NULL), 200);
-    assert_has(world, "10.0.0.1");
+    assert_has(world, "203.0.113.1");
     assert_int_equal(send_as(world, &ci, "GET", "urls/" WEB, NULL), 200);
-    assert_lacks(world, "10.0.0.1");
+    assert_lacks(world, "203.0.113.1");
 }
 
 static void a_releaser_compares_only_the_urls_of_its_application(void **state)

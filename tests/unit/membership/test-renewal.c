@@ -82,7 +82,7 @@ static void remove_files(const char *directory)
 
 static void test_who_hears_of_it(void **state)
 {
-    struct config config = {0};
+    struct config config = {.default_outer_ipv4 = (char *)""};
     struct local_machine machine = {.config = &config};
     struct membership membership = {.machine = &machine, .listeners = some_listeners};
     char directory[] = "/tmp/test-renewal.XXXXXX";

@@ -438,8 +438,11 @@ static void test_a_unit_that_cannot_move_gets_its_last_round(void **state)
     assert_false(may_go_down());
     reports(w, "a", DB, "inactive");
     stopped_ms = w->now_ms;
-    pass(2000);
-    assert_false(switchover_round_is_ordinary(w->scheduler, mirror()));
+    while (!may_go_down() && w->now_ms < stopped_ms + 2000) {
+        assert_false(switchover_round_is_ordinary(w->scheduler, mirror()));
+        pass(STEP_MS);
+    }
+    assert_true(w->now_ms > stopped_ms);
     assert_true(may_go_down() && home() == 'a' && copy_on("b", mirror()->id)->moment_ms >= stopped_ms);
 }
 
