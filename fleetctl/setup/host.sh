@@ -238,14 +238,14 @@ step_firewall()
 }
 
 # The addresses at which a socket gets visitors, as ss prints them: the wildcards, those of the default route's interface, and
-# public ones.
+# public ones. Without a default route, visitors may come to any address.
 visited_addresses()
 {
     local interface
 
     interface=$(interface_of show default)
     printf '%s\n' {'*',0.0.0.0,::}{,"%$interface"}
-    addresses_of address show dev "$interface" 2>/dev/null
+    addresses_of address show ${interface:+dev "$interface"}
     addresses_of address show |
         grep -Ev '^(10|172\.(1[6-9]|2[0-9]|3[01])|192\.168|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7]))\.|^f[cd]'
 }

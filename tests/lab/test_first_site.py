@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import json
 import time
+from collections.abc import Sequence
 
 from containers import Image, Registry, set_up_podman
 from docker import give_docker
 from fleet import Cluster
 from internet import NAME, Internet, delegation, give_tunnels
-from lab import Lab, wait_until
+from lab import Host, Lab, wait_until
 from packages import like_a_server
 from pages import example
 from publishing import ROOT, Pebble
@@ -44,6 +45,23 @@ http.server.ThreadingHTTPServer(("", 8080), Orders).serve_forever()
 """
 
 
+def give_application(servers: Sequence[Host], outside: Host) -> Registry:
+    """The laptop gets Docker, and the page's application in shop/. A registry on it stands in for Docker Hub."""
+    give_docker(outside, compose=False)
+    outside.run(["chown", "alice", "/run/docker.sock"])
+    registry = Registry(outside)
+    registry.push("library/postgres:17", real_image("postgres"))
+    python = registry.push("python:3", Image("", config={"Env": [PATH]}, base=[path.read_bytes() for path in layers_of("orders")]))
+    for host in servers:
+        host.write("/etc/containers/registries.conf.d/docker.conf",
+                   f'[[registry]]\nprefix = "docker.io"\nlocation = "{registry.address}"\ninsecure = true\n')
+    laptop(outside.lab, "mkdir shop")
+    for name, text in {"compose.yaml": example(PAGE, "x-fleet"), ".env": "DB_PASSWORD=a-long-one\n", ".dockerignore": ".env\n",
+                       "Dockerfile": f'FROM {python}\nCOPY web.py /\nENTRYPOINT ["python3", "/web.py"]\n', "web.py": WEB}.items():
+        outside.write(f"{HOME}/shop/{name}", text)
+    return registry
+
+
 class World:
     """The servers, and the stand-ins for what the page takes from the internet."""
 
@@ -52,12 +70,7 @@ class World:
         set_up_podman(servers)
         key = create_user(lab, "".join(f"{host.name} {serve_ssh(host)}\n" for host in servers))
         give_tarball(lab)
-        give_docker(outside, compose=False)
-        outside.run(["chown", "alice", "/run/docker.sock"])
-        self.registry = registry = Registry(outside)
-        registry.push("library/postgres:17", real_image("postgres"))
-        self.python = registry.push("python:3", Image("", config={"Env": [PATH]},
-                                                      base=[path.read_bytes() for path in layers_of("orders")]))
+        self.registry = give_application(servers, outside)
         self.ca, self.s3, self.receiver = Pebble(outside), S3(outside), Receiver(Cluster(lab, hosts=servers))
         self.ca.point(NAME, servers[0].ip)
         Internet(outside, delegation(servers))
@@ -66,8 +79,6 @@ class World:
             like_a_server(host)
             give_tunnels(host)
             host.write("/etc/ssl/certs/s3.pem", self.s3.certificate)
-            host.write("/etc/containers/registries.conf.d/docker.conf",
-                       f'[[registry]]\nprefix = "docker.io"\nlocation = "{registry.address}"\ninsecure = true\n')
 
 
 def restore_a_dropped_table(lab: Lab) -> None:
@@ -102,11 +113,6 @@ def test_from_setup_to_a_power_cut(lab: Lab) -> None:
         return lab.node4.run(["curl", "-sfm10", "-X", method, "--cacert", ROOT, f"https://{NAME}/"], check=False).stdout
 
     world = World(lab)
-    laptop(lab, "mkdir shop")
-    for name, text in {"compose.yaml": example(PAGE, "x-fleet"), ".env": "DB_PASSWORD=a-long-one\n", ".dockerignore": ".env\n",
-                       "Dockerfile": f'FROM {world.python}\nCOPY web.py /\nENTRYPOINT ["python3", "/web.py"]\n',
-                       "web.py": WEB}.items():
-        lab.node4.write(f"{HOME}/shop/{name}", text)
     follow("fleetctl setup")
     follow("--now mesh")
     follow("--now publish", {"ACME_SERVER=letsencrypt": " -E ".join(world.ca.settings.split())})

@@ -15,6 +15,7 @@ from pages import example
 from providers import IPTABLES, RULES_FILE, Iptables, Nat, PrivateNetwork, Provider, private, public
 from publishing import ROOT, Pebble
 from servers import HOME, create_user, give_tarball, laptop
+from test_first_site import give_application
 from test_remote import FOLDER, serve_ssh
 from testing import Needs, lab_test
 
@@ -68,10 +69,12 @@ class User:
         assert f"Published https://{NAME}" in said, said
         return said
 
+    def request(self, method: str = "GET") -> str:
+        return self.outside.run(["curl", "-sfm10", "-X", method, "--cacert", ROOT, f"https://{NAME}/"], check=False).stdout
+
     def visit(self) -> None:
         self.internet.wait(set(map(public, self.servers)))
-        wait_until(lambda: self.outside.run(["curl", "-sfm10", "--cacert", ROOT, f"https://{NAME}/"], check=False).stdout, 300,
-                   "the site with its certificate")
+        wait_until(self.request, 300, "the site with its certificate")
         wait_until(lambda: laptop(self.lab, "fleetctl list-notices dns-check"), 120, "the check of the delegation",
                    accept=lambda text: "correct" in text)
 
@@ -119,16 +122,21 @@ def test_nat_with_a_firewall_that_admits_only_ssh(lab: Lab) -> None:
 
 @lab_test(tier="long")
 def test_iptables_rules_that_reject_the_rest(lab: Lab) -> None:
+    """The site is the page's Compose file, because these rules also reject what a host forwards for its containers."""
     provider = Iptables(lab)
     provider.allow_between_servers()
     provider.allow_from_everywhere("tcp", "53, 80, 443")
     provider.allow_from_everywhere("udp", "53")
     user = User(lab, provider)
+    give_application(user.servers, user.outside)
     assert "podman-to, 10.0.0.2, 10.0.0.3 in iptables" in user.set_up()
-    said = user.follow("--now mesh") + user.start_proxies() + user.follow("--now dns") + user.release(1)
+    said = user.follow("--now mesh") + user.start_proxies() + user.follow("--now dns")
+    said += user.follow("fleetctl apply", {"fleetctl": "cd shop; fleetctl"})
+    assert f"Published https://{NAME}" in said, said
     # The lab's own name server has UDP port 53, but at an address that no visitor reaches.
     assert CLOSED not in said and said.count("allowed 53/udp in iptables") == 3, said
     user.visit()
+    assert user.request("POST") == "Orders: 1"
     assert "need no change" in laptop(lab, "fleetctl setup")
     checks = {check["name"]: check["state"] for check in json.loads(lab.node1.run(["fleetctl", "check-host", "-ojson"],
                                                                                  timeout=120).stdout)["checks"]}
@@ -151,6 +159,9 @@ def test_rules_of_iptables_that_were_written_by_hand(lab: Lab) -> None:
     def step(*words: str) -> str:
         return host.run(["/root/host.sh", *words]).stdout
 
+    def open_ports() -> list[str]:
+        return re.findall(r"(left|allowed) \d+", step("open", "", "81/tcp", "82/tcp", "83/tcp"))
+
     def first_rule_after_a_boot() -> str:
         loaded = host.run(["iptables", "-S", "INPUT"]).stdout
         host.run(["iptables-restore", RULES_FILE])
@@ -169,8 +180,9 @@ def test_rules_of_iptables_that_were_written_by_hand(lab: Lab) -> None:
     host.run(["ip", "address", "add", "10.88.0.1/32", "dev", "lo"])
     for address in ("0.0.0.0:81", f"{host.ip}:82", "10.88.0.1:83"):
         host.run(["systemd-run", f"--socket-property=ListenStream={address}", "true"])
-    said = step("open", "", "81/tcp", "82/tcp", "83/tcp")
-    assert re.findall(r"(left|allowed) (\d+)", said) == [("left", "81"), ("left", "82"), ("allowed", "83")], said
+    assert open_ports() == ["left", "left", "left"]
+    host.run(["ip", "route", "add", "default", "dev", "eth0"])
+    assert open_ports() == ["left", "left", "allowed"]
 
 
 @lab_test(tier="long", hosts=1, deadline_s=120)
