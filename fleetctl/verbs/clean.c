@@ -12,6 +12,7 @@
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/terminal.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/move_state.h"
@@ -174,15 +175,17 @@ static int keep_displaced(struct ctl *ctl, const char *unit, const json_t *moves
     return code;
 }
 
-/* A user may follow a warning, which lists only the recorded copies. So all others need --force. */
+/* A person may follow a warning, which lists only the recorded copies. So all others need --force. Scripts
+ * for earlier releases expect their deletion. */
 static int clean_displaced(struct ctl *ctl, const char *unit, const json_t *moves, json_t **ret)
 {
-    const int code = ctl->options.force ? sweep(ctl, unit, ctl->options.dry_run, ret)
-                                        : keep_displaced(ctl, unit, moves, ret);
+    const bool deletes = ctl->options.force || !terminal_has_person();
+    const int code =
+        deletes ? sweep(ctl, unit, ctl->options.dry_run, ret) : keep_displaced(ctl, unit, moves, ret);
 
-    if (ctl->options.force && ctl->options.dry_run)
+    if (deletes && ctl->options.dry_run)
         print_found(ctl, "Would delete", *ret, moves);
-    else if (ctl->options.force)
+    else if (deletes)
         print_deleted(unit, *ret);
     print_warnings(*ret);
     return code;

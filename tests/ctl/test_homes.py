@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from bench import Bench
 from fake_fleetd import MACHINES
+from terminal import Terminal
 
 ONE = MACHINES[0]["id"]
 
@@ -71,18 +72,34 @@ def test_a_dry_run_of_clean_lists_each_copy_once(b: Bench) -> None:
     assert not deletions(b)
 
 
-def test_clean_deletes_data_without_a_record_only_by_force(b: Bench) -> None:
+def test_a_person_deletes_data_without_a_record_only_by_force(b: Bench) -> None:
+    def expect(arguments: list[str], *parts: str) -> None:
+        with Terminal(b, "clean", "--what=moved", *arguments, columns=300) as terminal:
+            screen = terminal.finish(0)
+        assert all(part in screen for part in parts), screen
+
     b.fake.on("GET", "/level", times=1, json={"level": 14})
     b.fake.on("GET", "/moves", times=1, json={"moves": []})
-    b.expect(["clean", "--what=moved", "db"], 0, ["No move has left"], ["cannot list it", "--force deletes it"])
+    expect(["db"], "No move has left", "cannot list it", "--force deletes it")
     assert not b.fake.requests("POST", "/clean-moved")
     b.fake.on("GET", "/level", json={"level": 15})
     b.fake.on("GET", "/moves", times=2, json={"moves": [RESTORE]})
     b.fake.on("POST", "/clean-moved", json=displaced(1800000000000))
-    b.expect(["clean", "--what=moved", "--dry-run", "db"], 0, ["Would keep /var/lib/1800000000000 on"], ["only --force"])
-    b.expect(["clean", "--what=moved", "db"], 0, ["deleted the old copy", "Kept /var/lib/1800000000000 on"], ["only --force"])
+    expect(["--dry-run", "db"], "Would keep /var/lib/1800000000000 on", "only --force")
+    expect(["db"], "deleted the old copy", "Kept /var/lib/1800000000000 on", "only --force")
     b.fake.on("GET", "/moves", json={"moves": []})
-    b.expect(["clean", "--what=moved", "db", "web"], 0, ["Kept /var/lib/1800000000000 on"], ["only --force"])
-    b.expect(["clean", "--what=moved", "--force", "--dry-run", "db"], 0, ["Would delete /var/lib/1800000000000 on"], None)
+    expect(["db", "web"], "Kept /var/lib/1800000000000 on", "only --force")
+    expect(["--force", "--dry-run", "db"], "Would delete /var/lib/1800000000000 on")
     assert [body.get("id") for body in deletions(b)] == [7]
-    b.expect(["clean", "--what=moved", "--force", "db"], 0, ["deleted 1 earlier copy"], None)
+    expect(["--force", "db"], "deleted 1 earlier copy")
+
+
+def test_a_script_deletes_data_without_a_record_as_in_3_2(b: Bench) -> None:
+    b.fake.on("GET", "/level", json={"level": 15})
+    b.fake.on("GET", "/moves", json={"moves": []})
+    b.fake.on("POST", "/clean-moved", json=displaced(1800000000000))
+    b.expect(["clean", "--what=moved", "--dry-run", "db"], 0, ["Would delete /var/lib/1800000000000 on"], None)
+    assert not deletions(b)
+    b.fake.on("GET", "/level", json={"level": 14})
+    b.expect(["clean", "--what=moved", "db"], 0, ["deleted 1 earlier copy"], None)
+    assert deletions(b) == [{"unit": "db.service", "displaced": True}]
