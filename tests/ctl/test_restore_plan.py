@@ -29,6 +29,9 @@ def wanted($state): (.files[] | select(.unit == "shop-web.service").dstate) = $s
 def uploads: unit("blog-web").application = "postgres" | .named[].units += ["blog-web.service"];
 def kept_on($host): unit("shop-web").restores = [{id: 1800000000000, machineID: id_of($host)}] | del(.snapshots) | state(""; "")
     | .kept = [kept_queries as $query | select($query[0] == id_of($host)) | {machine: $query[0], name: "shop"}];
+def unrecorded_on($hosts): del(.snapshots) | state(""; "") | [id_of($hosts[])] as $ids
+    | def ask(queries): [queries | select((.[0] | IN($ids[])) and any(.[]; . == "shop")) | {machine: .[0], name: "shop"}];
+      .kept = ask(kept_queries) | .found = ask(search_queries);
 def needs: unit("blog-web").neededBy = [{unit: "shop-web.service", application: "shop"}];
 """
 OLD = 'del(snapshot("dump"))'
@@ -99,8 +102,13 @@ PLANS = [
     (UNDO, 'lose | kept_on("node3")', "^!.* on node3. To start there with only that data: --machine=node3"),
     (UNDO, 'lose | kept_on("node1")', "^!.* on node1, which is lost"),
     (f"{UNDO} --machine=node2", 'lose | kept_on("node2")', "^shop-web.service on node2:\n  /var/lib/shop as it was"),
-    (UNDO, "del(.snapshots)", "!.*has kept no data.* clean --what=moved --dry-run shop-web.service"),
-    (UNDO, ".level = 14 | del(.snapshots)", "!.*has kept no data.*--machine=MACHINE.$"),
+    (UNDO, "unrecorded_on([])", "!.*has kept no data of these units on any machine"),
+    (UNDO, 'unrecorded_on(["node1", "node2"])', "^shop-web.service on node1:\n  /var/lib/shop as it was"),
+    (UNDO, 'unrecorded_on(["node2"])', "^shop-web.service on node2, after a move from node1:\n  /var/lib/shop as it was"),
+    (UNDO, 'unrecorded_on(["node2", "node3"])', "!.* on node., node., which may be that of another unit.*--machine=MACHINE"),
+    (UNDO, 'directory("blog-web"; "shop") | move("blog-web"; "node3") | unrecorded_on(["node2"])', "!.*another unit.*=node2"),
+    (UNDO, 'directory("blog-web"; "shop") | move("blog-web"; "node2") | unrecorded_on(["node2"])', "!.*has kept no data"),
+    (f"{UNDO} --machine=node3", 'unrecorded_on(["node2"])', "!.*leave out --machine"),
     ("--replace shop/", ".snapshots = []", "!.*To list them: fleetctl list-backups"),
     ("--replace shop/", ".level = 14 | .snapshots = []", "!.*To list them: .* restic snapshots"),
 ]

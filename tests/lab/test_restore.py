@@ -397,6 +397,10 @@ def listed(cluster: Cluster, command: str) -> list[dict[str, Any]]:
     return json.loads(shell(cluster, f"fleetctl {command} -o json 2>/dev/null"))
 
 
+def as_person(command: str) -> str:
+    return f"env -u CI script -qec {shlex.quote(command)} /dev/null"
+
+
 def wait_protected(cluster: Cluster) -> str:
     """Returns the mirror's host, when it has all writes."""
     began = monotonic()
@@ -439,12 +443,28 @@ def clean_what_the_warning_lists(cluster: Cluster) -> None:
     restore_without_record(home)
     shell(cluster, "fleetctl start db")
     before, warned = ids(copies(cluster)), ids(problem(cluster, "old-data-kept"))
-    output = shell(cluster, f"{CLEAN} --dry-run")
+    output = shell(cluster, as_person(f"{CLEAN} --dry-run"))
     assert ids(re.findall("Would delete.*", output)) == warned and ids(copies(cluster)) == before, output
-    assert ids(re.findall("Kept.*", shell(cluster, CLEAN))) == {UNRECORDED}
+    assert ids(re.findall("Kept.*", shell(cluster, as_person(CLEAN)))) == {UNRECORDED}
     assert before - ids(copies(cluster)) == warned
     wait_until(lambda: not problem(cluster, "old-data-kept"), 30, "the warning to end")
-    assert "deleted 1 earlier copy" in shell(cluster, f"{CLEAN} --force") and len(ids(copies(cluster))) == 1
+    assert "deleted 1 earlier copy" in shell(cluster, as_person(f"{CLEAN} --force")) and len(ids(copies(cluster))) == 1
+
+
+def undo_a_restore_that_has_died(cluster: Cluster) -> None:
+    """It has installed its data, and recorded nothing."""
+    [home] = cluster.where_truly("db.service")
+    note(cluster, "db", "unsaved")
+    shell(cluster, "fleetctl stop db")
+    restore_without_record(home)
+    shell(cluster, "fleetctl start db")
+    wait_protected(cluster)
+    shell(cluster, "fleetctl move db")
+    assert note(cluster, "db") == "other" and cluster.where_truly("db.service") != [home]
+    assert f"on {home.name}, after a move" in shell(cluster, f"fleetctl restore --undo={UNRECORDED} db")
+    assert note(cluster, "db") == "unsaved"
+    wait_protected(cluster)
+    shell(cluster, CLEAN)
 
 
 def restore_without_record(home: Host) -> None:
@@ -511,6 +531,7 @@ def test_a_restore_of_a_mirrored_unit(cluster: Cluster) -> None:
     shell(cluster, SAVE)
     restore_and_fail_over(cluster)
     clean_what_the_warning_lists(cluster)
+    undo_a_restore_that_has_died(cluster)
     restore_vanished_data(cluster)
     fail_without_a_client(cluster)
     delete_the_state(cluster)

@@ -10,12 +10,24 @@ def machine($in): . as $id | first($in.machines[] | select(.machine == $id)) // 
 def is_to_run($in):
     (.dstate == "launched" and .result == "") or (.unit | IN($in.notices[]? | select(.topic == "stopped-by-restore").name));
 
+def overlaps($names): any(.[] as $theirs | $names[] as $own | ($own | is_within($theirs)) or ($theirs | is_within($own)); .);
+
+# The input of these three is the "group" of an entry of "fleetctl list-data".
+def namesakes($in): . as $group | [$in.data[] | select((.name | IN($group.units[]) | not) and (.directories | overlaps($group.directories)))];
+
+# A restore that has died has no record, so the machines were asked. Only the directories' names say whose data they have.
+def finders($in):
+    .directories as $names
+    | ([$in.found[]? | select(.name | IN($names[])).machine] | unique) - [namesakes($in)[] | .machineID, .restores[]?.machineID];
+
+def sole_finder($in): finders($in) as $ids | select(($ids | length) == 1 and namesakes($in) == []) | $ids[0];
+
 # The input is an entry of "fleetctl list-data". Of the records of one restore, the last one is that of the home.
 def group_facts($in):
     .group as $group | .machineID as $home | ($home | machine($in).state) as $state
     | ($in.data | map(select(.name | IN($group.units[])))) as $members
     | {$home, hostname, $state, $members,
-       keeper: [$members[].restores[]? | select((.id | tostring) == $in.options.undo).machineID][-1],
+       keeper: [($group | sole_finder($in)), ($members[].restores[]? | select((.id | tostring) == $in.options.undo).machineID)][-1],
        active: [$in.states[] | select(.machine == $home and $state != "lost" and (.unit | IN($members[].name)))
                 | select(.active | IN("active", "activating", "reloading")).unit],
        launched: [$in.files[] | select((.unit | IN($group.units[])) and (.global | not) and is_to_run($in)).unit],
@@ -28,8 +40,7 @@ def directory_names: .members[0].group.directories;
 def rivals($data; $id):
     . as $group
     | [$data[] | select(.machineID == $id and (.name | IN($group.members[].name) | not))
-       | select(any(.directories[] as $theirs | $group | directory_names[] as $own
-                    | ($own | is_within($theirs)) or ($theirs | is_within($own)); .)).name];
+       | select(.directories | overlaps($group | directory_names)).name];
 
 def named_machine($in):
     $in.options.machine as $name
@@ -68,7 +79,7 @@ def with_directories($in; $is_only):
         | {$name, place: ($name | place), private: any($owners[]; .dynamicUser), owners: [$owners[].name]}
           + (if .isRebuilt then {} else snapshot_of_directory($in; $owners; $name; $is_only) end)
         | .action = if .snapshot then "load"
-                    elif any($in.kept[]?; . == {machine: $group.target, $name}) then "recall"
+                    elif any($in.kept[]?, $in.found[]?; . == {machine: $group.target, $name}) then "recall"
                     elif $group | .isRebuilt or (.target != .home and (.movesFirst | not)) then "empty"
                     else "stay" end];
 
@@ -102,10 +113,16 @@ def distant_keeper($in):
       + if $keeper.state == "ready" then ". To start there with only that data: --machine=\($keeper.hostname)"
         else ", which is \($keeper.state). Repeat the command when that machine is back." end;
 
+def doubtful_keepers($in):
+    [.members[0].group | finders($in)[] | machine($in).hostname] | select(. != []) as $hosts
+    | "The restore \($in.options.undo) has kept data with the same name on \($hosts | join(", ")), which may be that of another unit. "
+      + "To start there with only that data: --machine=\($hosts | if length == 1 then .[0] else "MACHINE" end)";
+
 def group_errors($in):
     .target as $target
     | (select(any(.members[]; .name | IN($in.source[]))) | "--from=\($in.options.from) must not change, but the restore includes \(names)."),
       (select(is_stranded($in)) | distant_keeper($in)),
+      (select(.keeper == null and (has_data | not)) | doubtful_keepers($in)),
       dangers($in),
       if .keeper and $target != .keeper and (has_data | not) then distant_keeper($in)
       elif $target == null then

@@ -4,7 +4,7 @@
 #   level               the cluster's feature level
 #   named, source       {word, units} for each argument, and the units of --from
 #   data, machines, files, states, mirrors, notices, credentials, snapshots, servers    the lists of fleetctl, restic and servers.jq
-#   kept, present       the responses to kept_queries and server_queries
+#   kept, found, present    the responses to kept_queries, search_queries and server_queries
 
 # ---- what the arguments choose ----
 
@@ -44,6 +44,14 @@ def groups_of($in): unique_by(.group.units) | map(group_facts($in)) | with_targe
 # ---- what the plan must ask first ----
 
 def kept_queries: with_choice as $in | $in.chosen | groups_of($in)[] | select(.target and directory_names != []) | [.target] + directory_names;
+
+# The other machines are asked for the data that has no record, and is not on its unit's home.
+def search_queries:
+    with_choice as $in | [$in | dumped_servers.replaced[]] as $dumped
+    | [$in.chosen | map(select(.name | IN($dumped[]) | not)) | groups_of($in)[]
+       | select($in.options.machine == null and .keeper == null and (with_directories($in; false) | has_data | not))] as $groups
+    | $in.machines[] | select(.state == "ready").machine as $id
+    | [$groups[] | select(.target != $id) | directory_names[]] | select(. != []) | [$id] + unique;
 
 def server_queries:
     with_choice | . as $in
@@ -112,8 +120,8 @@ def server_errors($in; $groups):
 
 def lack_of_work:
     if .options.undo then
-        "The restore \(.options.undo) has kept no data of these units there. If they had another home then, add --machine=MACHINE."
-        + ([select(has_level_15).chosen[0].name | values | " To find it: fleetctl clean --what=moved --dry-run \(.)"] | add // "")
+        "The restore \(.options.undo) has kept no data of these units "
+        + if .options.machine then "there. To search all machines, leave out --machine." else "on any machine that is ready." end
     elif .options.lost then "No such unit has a lost home, and needs a restore."
     else "No snapshot has data of these units. For that of another unit, add --from=UNIT." end;
 
