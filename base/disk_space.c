@@ -84,11 +84,15 @@ static bool claim_write(const char *path, const struct claim *claim)
     return fd >= 0 && file_write_all(fd, claim, sizeof *claim) >= 0;
 }
 
-static void demand_add(struct demand *demand, unsigned kind, uint64_t bytes, const struct claim *claim)
+/* Any spare copy may be enough for a write whose size is unknown. */
+static void demand_add(struct demand *demand, const struct disk_space *disk, unsigned kind, uint64_t bytes,
+                       const struct claim *claim)
 {
+    const uint64_t least = bytes == disk->size ? disk->free + 1 : bytes;
+
     demand->of_history = MIN(demand->of_history ?: bytes, bytes);
     if (kind == DISK_WRITE_NEEDED && now_ms() - claim->first_ms >= DISK_YIELD_MS)
-        demand->of_spares = MIN(demand->of_spares ?: bytes, bytes);
+        demand->of_spares = MIN(demand->of_spares ?: least, least);
 }
 
 static bool may_be_same(const struct disk_space *a, const struct disk_space *b)
@@ -119,8 +123,9 @@ static struct demand demand_on(const struct disk_space *disk)
             continue;
         demand.has_offer = demand.has_offer || kind == KIND_OFFER;
         demand.largest = MAX(demand.largest, bytes);
-        if (bytes > (disk != NULL ? disk->free : 0))
-            demand_add(&demand, kind, bytes, &claim);
+        other.free = disk != NULL ? disk->free : 0;
+        if (bytes > other.free)
+            demand_add(&demand, &other, kind, bytes, &claim);
     }
     return demand;
 }
@@ -214,10 +219,10 @@ int disk_space_require(const struct disk_space *disk, uint64_t bytes, enum disk_
     return 0;
 }
 
-uint64_t disk_claim_all(const struct disk_space *disk)
+uint64_t disk_claim_all(const struct disk_space *disk, enum disk_write write)
 {
-    (void)claim_renew(disk, disk->size, DISK_WRITE_SPARE);
-    return patience_ms(disk, DISK_WRITE_SPARE);
+    (void)claim_renew(disk, disk->size, write);
+    return patience_ms(disk, write);
 }
 
 uint64_t disk_offer_spare(const struct disk_space *disk)

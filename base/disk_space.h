@@ -40,8 +40,9 @@ uint64_t disk_space_wanted(const struct disk_space *disk);
 /* Whether 'bytes' are free on the disk. If not, it claims them, and fails with -EAGAIN while something may
  * still make way, and afterwards with -ENOSPC. */
 int disk_space_require(const struct disk_space *disk, uint64_t bytes, enum disk_write write);
-/* Claims all history, for a write whose size is unknown. Returns how long it should wait. */
-uint64_t disk_claim_all(const struct disk_space *disk);
+/* For a write whose size is unknown: claims all history, and for a needed write all spare copies, too.
+ * Returns how long it should wait. */
+uint64_t disk_claim_all(const struct disk_space *disk, enum disk_write write);
 
 /* For the keeper of a spare copy, which calls it in each round: what a needed write still lacks after history
  * has had its time. 0: nothing. Writers on this disk wait longer from now on, until the next boot. */

@@ -145,6 +145,23 @@ def test_a_shadow_yields_to_a_release(cluster: Cluster) -> None:
     wait_until(lambda: list(mirror.root.glob("var/lib/.fleet-move-*/[01]/later")), 330, "the next round")
 
 
+@lab_test(tier="long", topic="containers")
+def test_a_shadow_yields_to_a_pull(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    registry = give_podman(cluster)
+    image = Image("1", base=[base_layer(), make_tar({"blob": bytes(500 * MIB)})])
+    name = registry.push("web:1", image)
+    home, mirror = start_ledger(cluster)
+    sh(home, "head -c 200M /dev/urandom >/var/lib/db/large")
+    wait_until(lambda: len(list(mirror.root.glob("var/lib/.fleet-move-*/[01]/large"))), 120, "both slots", accept=(2).__eq__)
+    leave_free(home, 120)  # Podman can also use the 300 MiB that ext4 reserves for root.
+    path = write_quadlet(cluster.hosts[0], "web.container", f"Image={name}", "[X-Fleet]", f"MachineOf={DB}")
+    cluster.ctl(cluster.hosts[0], "apply", path, timeout=240)
+    assert has_image(home, image)
+    assert "Deleting the shadow of the mirror of db: a release" in sh(home, "journalctl -o cat -p warning")
+    sh(mirror, "test -s $0/large", complete_slot(mirror))
+
+
 @lab_test(tier="long", deadline_s=1800)
 def test_disks_fill_at_random_moments(cluster: Cluster) -> None:
     """FLEET_DISKS_SEED draws other moments. Releases may fail here, but nothing that is protected may vanish."""

@@ -28,4 +28,5 @@ struct agent_podman {
     bool sweep_removes;        /* Otherwise it lists the images. */
     struct disk_space disk;    /* Of Podman's storage. It is measured only while that matters. */
     uint64_t measure_ms;       /* When it is measured next. */
+    uint64_t spares_ms;        /* Before it, no pull claims spare copies. */
 };

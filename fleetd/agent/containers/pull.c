@@ -3,6 +3,8 @@
 
 #include "fleetd/agent/containers/pull.h"
 
+#include <sys/param.h>
+
 #include "base/alloc.h"
 #include "fleetd/agent/containers/owned.h"
 
@@ -11,6 +13,10 @@
 /* Podman's status does not tell why a pull has failed, and it deletes the pieces at once. So the disk counts
  * as the cause if a measurement during the pull has found less than this. */
 #define NEARLY_FULL_BYTES (UINT64_C(512) << 20)
+/* A mirror pauses when its spare copy yields, so that needs better evidence. An image that never fits may
+ * cause it only once in a while. */
+#define FULL_BYTES      (UINT64_C(96) << 20)
+#define SPARES_PAUSE_MS (10u * 60 * 1000)
 
 enum pull_state {
     PULL_LOOKING,
@@ -36,10 +42,11 @@ struct image_pull {
     char *text;
     char *listing; /* The host's images before the pull. */
     struct image image;
-    char *tag_list; /* The output of DESCRIBING; NULL: digests are not compared. */
-    size_t digest;  /* The index of the image's digest that is tried, or was found. */
-    bool has_met_full_disk, has_waited;
-    uint64_t resume_ms; /* It has no task, and waits for space at least until then; 0: it does not. */
+    char *tag_list;        /* The output of DESCRIBING; NULL: digests are not compared. */
+    size_t digest;         /* The index of the image's digest that is tried, or was found. */
+    uint64_t least_free;   /* The fewest bytes that the disk had during this attempt. */
+    enum pull_claim claim; /* The latest one. */
+    uint64_t resume_ms;    /* It has no task, and waits for space at least until then; 0: it does not. */
     struct image_pull *prev, *next;
 };
 
@@ -108,6 +115,7 @@ static void enter(struct image_pull *pull, enum pull_state state, const char *na
 
     if (state == PULL_PULLING)
         podman_add_command(service, &pull->options, IMAGE_LIST_VERB, IMAGE_LIST_FORMAT, NULL);
+    pull->least_free = UINT64_MAX;
     if (pulls) {
         podman_add_command(service, &pull->options, "pull --quiet", NULL, PODMAN_ARGUMENTS("--", name));
         order.registry_auth = pull->registry_auth;
@@ -154,6 +162,8 @@ static void finish(struct image_pull *pull)
         free(TAKE_PTR(pull->image.layer));
     if (pull->local != NULL)
         note_seen(pull->agent, &pull->options, pull->local, &pull->image);
+    if (pull->claim == PULL_CLAIM_SPARES)
+        pull->agent->podman.spares_ms = 0;
     pull->result = PREPARE_DONE;
 }
 
@@ -211,14 +221,31 @@ static void on_done(struct image_pull *pull, const char *output)
     }
 }
 
-/* The image's size is unknown, so it claims the whole disk. */
-static void await_space(struct image_pull *pull)
+enum pull_claim image_pull_next_claim(enum pull_claim latest, uint64_t least_free, bool may_take_spares)
 {
-    const struct disk_space *disk = &pull->agent->podman.disk;
+    if (latest == PULL_CLAIM_NONE && least_free < NEARLY_FULL_BYTES)
+        return PULL_CLAIM_HISTORY;
+    if (latest == PULL_CLAIM_HISTORY && least_free < FULL_BYTES && may_take_spares)
+        return PULL_CLAIM_SPARES;
+    return PULL_CLAIM_NONE;
+}
 
-    pull->has_waited = true;
-    pull->resume_ms = uv_now(pull->agent->loop) + disk_claim_all(disk);
+/* The image's size is unknown, so it claims the whole disk. False: nothing more will make way. */
+static bool await_space(struct image_pull *pull)
+{
+    struct agent_podman *podman = &pull->agent->podman;
+    const uint64_t now_ms = uv_now(pull->agent->loop);
+
+    pull->claim = image_pull_next_claim(pull->claim, pull->least_free, now_ms >= podman->spares_ms);
+    if (pull->claim == PULL_CLAIM_NONE)
+        return false;
+    if (pull->claim == PULL_CLAIM_SPARES)
+        podman->spares_ms = now_ms + SPARES_PAUSE_MS;
+    pull->resume_ms =
+        now_ms + disk_claim_all(&podman->disk,
+                                pull->claim == PULL_CLAIM_SPARES ? DISK_WRITE_NEEDED : DISK_WRITE_SPARE);
     set_result(pull, PREPARE_WAITING, "making space for %s", pull->source);
+    return true;
 }
 
 bool image_pulls_are_busy(const struct agent *agent)
@@ -234,8 +261,8 @@ void image_pulls_note_disk(struct agent *agent)
     const struct disk_space *disk = &agent->podman.disk;
 
     for (struct image_pull *pull = agent->podman.pulls; pull != NULL; pull = pull->next)
-        if (disk->size != 0 && disk->free < NEARLY_FULL_BYTES)
-            pull->has_met_full_disk = true;
+        if (disk->size != 0)
+            pull->least_free = MIN(pull->least_free, disk->free);
 }
 
 void image_pulls_resume(struct agent *agent)
@@ -251,9 +278,9 @@ static void on_failed(struct image_pull *pull, const char *why)
 {
     if (pull->state == PULL_VERIFYING && try_next_digest(pull))
         return;
-    if (pull->state == PULL_PULLING && pull->has_met_full_disk && !pull->has_waited)
-        await_space(pull);
-    else if (pull->source != NULL)
+    if (pull->state == PULL_PULLING && await_space(pull))
+        return;
+    if (pull->source != NULL)
         set_result(pull, PREPARE_FAILED, "cannot pull %s: %s", pull->source, why);
     else
         set_result(pull, PREPARE_FAILED, "cannot find the image %s, which fleet does not pull: %s",

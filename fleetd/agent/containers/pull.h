@@ -6,8 +6,8 @@
  * The last three find the digest of a tag. A host knows an image by each list that ever had it, and by a
  * digest of its own if it has built it. DESCRIBING asks the registry for the tag's list, COMPARING for that
  * of one digest, and VERIFYING pulls a digest with an equal list, unless the image has that name already. A
- * single image has an empty list. If PULLING fails on a nearly full disk, it is repeated once, after history
- * has made way. */
+ * single image has an empty list. If PULLING fails on a nearly full disk, it is repeated after history has
+ * made way, and once more after the mirrors' spare copies have. */
 #pragma once
 
 #include "fleetd/agent/containers/commands.h"
@@ -23,6 +23,16 @@ struct image_request {
     void (*wake)(void *data); /* image_pull_advance() is due. */
     void *data;
 };
+
+enum pull_claim {
+    PULL_CLAIM_NONE,
+    PULL_CLAIM_HISTORY,
+    PULL_CLAIM_SPARES,
+};
+
+/* What a pull claims after an attempt that has failed, and during which the disk had 'least_free' bytes.
+ * Pure. */
+enum pull_claim image_pull_next_claim(enum pull_claim latest, uint64_t least_free, bool may_take_spares);
 
 /* Copies the request. */
 struct image_pull *image_pull_new(struct agent *agent, const struct image_request *request);

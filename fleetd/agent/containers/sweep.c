@@ -16,7 +16,7 @@
 
 #define BUSY_MS         1000u
 #define MEASURE_MS      2000u
-#define PULL_MEASURE_MS 500u
+#define PULL_MEASURE_MS 100u
 #define RETRY_MS        (10u * 60 * 1000)
 /* A removal would slow the last copy of a move, after which a mirror needs the network again. */
 #define NETWORK_DELAY_MS 10000u

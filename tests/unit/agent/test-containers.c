@@ -17,6 +17,7 @@
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
+#include "fleetd/agent/containers/pull.h"
 #include "fleetd/agent/containers/service.h"
 #include "units/quadlet/flags.h"
 #include "units/quadlet/start_limit.h"
@@ -683,9 +684,30 @@ static void a_failure_has_only_the_last_error(void **state)
     assert_string_equal(other, "exit status 1: unsupported key | failed");
 }
 
+static void test_a_failed_pull_claims_history_and_then_spare_copies(void **state)
+{
+    static const struct {
+        enum pull_claim latest;
+        uint64_t free_mib;
+        bool may_take_spares;
+        enum pull_claim next;
+    } rows[] = {
+        {PULL_CLAIM_NONE, 600, true, PULL_CLAIM_NONE},     {PULL_CLAIM_NONE, 500, false, PULL_CLAIM_HISTORY},
+        {PULL_CLAIM_NONE, 0, true, PULL_CLAIM_HISTORY},    {PULL_CLAIM_HISTORY, 500, true, PULL_CLAIM_NONE},
+        {PULL_CLAIM_HISTORY, 90, true, PULL_CLAIM_SPARES}, {PULL_CLAIM_HISTORY, 0, false, PULL_CLAIM_NONE},
+        {PULL_CLAIM_SPARES, 0, true, PULL_CLAIM_NONE},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        assert_int_equal(
+            image_pull_next_claim(rows[i].latest, rows[i].free_mib << 20, rows[i].may_take_spares),
+            rows[i].next);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_failed_pull_claims_history_and_then_spare_copies),
         cmocka_unit_test(the_image_is_pinned_and_never_updated_by_podman),
         cmocka_unit_test(a_console_waits_in_a_program_of_the_host),
         cmocka_unit_test(no_mount_changes_a_shipped_file),

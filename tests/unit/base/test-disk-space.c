@@ -134,13 +134,21 @@ static void test_spare_copies_yield_after_history_and_not_to_each_other(void **s
     assert_int_equal(disk_space_require(&disk, MIB(300), DISK_WRITE_NEEDED), -ENOSPC);
 }
 
-static void test_a_write_of_unknown_size_takes_only_history(void **state)
+static void test_a_write_of_unknown_size_takes_all_that_yields_to_its_kind(void **state)
 {
     assert_int_equal(disk_offer_spare(&disk), 0);
     assert_int_equal(disk_space_require(&disk, MIB(5000), DISK_WRITE_SPARE), -EAGAIN);
-    assert_int_equal(disk_claim_all(&disk), DISK_YIELD_MS);
+    assert_int_equal(disk_claim_all(&disk, DISK_WRITE_SPARE), DISK_YIELD_MS);
     assert_int_equal(disk_claimed(&disk), disk.size);
     clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_offer_spare(&disk), 0);
+
+    assert_int_equal(disk_space_require(&disk, MIB(5000), DISK_WRITE_NEEDED), -EAGAIN);
+    assert_int_equal(disk_claim_all(&disk, DISK_WRITE_NEEDED), DISK_YIELD_MS + DISK_SPARE_MS);
+    assert_int_equal(disk_offer_spare(&disk), 0);
+    clock_ms += DISK_YIELD_MS;
+    assert_int_equal(disk_offer_spare(&disk), 1);
+    clock_ms += DISK_CLAIM_MS;
     assert_int_equal(disk_offer_spare(&disk), 0);
 }
 
@@ -186,7 +194,7 @@ int main(void)
         TEST(test_a_write_that_can_never_fit_claims_nothing),
         TEST(test_equal_disks_have_their_own_claims),
         TEST(test_spare_copies_yield_after_history_and_not_to_each_other),
-        TEST(test_a_write_of_unknown_size_takes_only_history),
+        TEST(test_a_write_of_unknown_size_takes_all_that_yields_to_its_kind),
         TEST(test_a_large_claim_hides_no_smaller_one),
         TEST(test_a_writer_calls_for_a_spare_copy_long_after_its_round),
         TEST(test_nobody_waits_for_a_claim_that_was_not_made),
