@@ -51,7 +51,8 @@ def give_application(servers: Sequence[Host], outside: Host) -> Registry:
     outside.run(["chown", "alice", "/run/docker.sock"])
     registry = Registry(outside)
     registry.push("library/postgres:17", real_image("postgres"))
-    python = registry.push("python:3", Image("", config={"Env": [PATH]}, base=[path.read_bytes() for path in layers_of("orders")]))
+    layers = [path.read_bytes() for path in layers_of("orders")]
+    python = registry.push("python:3", Image("", config={"Env": [PATH]}, base=layers))
     for host in servers:
         host.write("/etc/containers/registries.conf.d/docker.conf",
                    f'[[registry]]\nprefix = "docker.io"\nlocation = "{registry.address}"\ninsecure = true\n')

@@ -138,8 +138,8 @@ def test_iptables_rules_that_reject_the_rest(lab: Lab) -> None:
     user.visit()
     assert user.request("POST") == "Orders: 1"
     assert "need no change" in laptop(lab, "fleetctl setup")
-    checks = {check["name"]: check["state"] for check in json.loads(lab.node1.run(["fleetctl", "check-host", "-ojson"],
-                                                                                 timeout=120).stdout)["checks"]}
+    report = json.loads(lab.node1.run(["fleetctl", "check-host", "-ojson"], timeout=120).stdout)
+    checks = {check["name"]: check["state"] for check in report["checks"]}
     assert checks["dynamic-ports"] == checks["names"] == "ok", checks
     assert checks["forwarding"] in ("ok", "unchecked"), checks  # nft cannot show the states of iptables' match conntrack.
 

@@ -57,7 +57,7 @@ def test_old_revisions_yield_to_a_release(cluster: Cluster) -> None:
         cluster.ctl(asked, "apply", "/root/web", timeout=120)
     wait_until(lambda: drops(cluster), 30, "the event", accept=lambda texts: any(
         "to make space on " in text and text.endswith("still reaches revision 7 (release 7)") for text in texts))
-    for options in (["--dry-run"], []):
+    for options in (("--dry-run",), ()):
         refused = cluster.ctl(asked, "rollback", "--to=2", *options, WEB, check=False)
         assert refused.returncode == 1 and "a rollback still reaches revision 7" in refused.stderr, refused
     cluster.ctl(asked, "rollback", WEB)

@@ -165,7 +165,7 @@ int condition_replace_data(int (*task)(struct site *, struct err *), struct site
 /* An inventory accepts all that was deleted while a unit ran. Only the shadow shows what the mirror has. */
 static bool was_wiped(const struct site *site, uint64_t mirror_id, int data)
 {
-    _cleanup_(closep) int shadow = slots_open_copy(site, mirror_id, SITE_SHADOW);
+    _cleanup_(closep) int work = site_find_work(site, mirror_id), shadow = site_open_at(work, SITE_SHADOW);
     _cleanup_(listing_done) struct listing before = {0}, now = {0};
 
     if (shadow < 0)
