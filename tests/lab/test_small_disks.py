@@ -13,7 +13,7 @@ import time
 from containers import Image, base_layer, give_podman, has_image, make_tar, set_up_podman, write_quadlet
 from fleet import Cluster
 from lab import Host, wait_until
-from test_backup_addon import add_backup, save, set_up_vault, tool
+from test_backup_addon import add_backup, set_up_vault, tool
 from test_file_store import holders, runs, write_app
 from test_mirrors import (AUTOMATIC, CHECK_COPY, ask, complete_slot, copies, ledger, problem, start_ledger, unit_file,
                           wait_rounds, wait_start)
@@ -236,7 +236,7 @@ def test_forty_releases_beside_a_growing_database(cluster: Cluster) -> None:
 
     def restore() -> None:
         saved = rows()
-        assert save(cluster) == 0
+        home().systemctl("start", "backup-data", timeout=900)  # Each voter would upload all images, and fill the vault.
         began = ledger(home())[-1][2]
         with restoring:
             tool(cluster, "restore", "--replace", DB)
