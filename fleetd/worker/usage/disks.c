@@ -313,8 +313,8 @@ static void fill_uses(struct disks *disks, const char *path, Fleet__HostHealth *
         return;
     health->disk_uses_pending = series->latest == NULL;
     health->disk_uses = disks->told_list;
-    if (series->latest != NULL && series->latest->end_ms != 0)
-        health->n_disk_uses = series->latest->uses.count;
+    health->n_disk_uses =
+        series->latest != NULL && series->latest->end_ms != 0 ? series->latest->uses.count : 0;
     for (size_t i = 0; i < health->n_disk_uses; i++) {
         const struct disk_use *use = &series->latest->uses.items[i];
 
