@@ -16,12 +16,14 @@
 #define MIRROR_COPIES "/.fleet-move-*/[01] /.fleet-move-*/shadow"
 #define KEPT_COPIES   "/.fleet-move-*/old /.fleet-move-*/displaced"
 
-/* Subvolumes and overlays of one disk share only its size. */
-#define SCRIPT_HEAD                                                                                         \
-    "sum() {\n"                                                                                             \
-    "    for path; do [ \"$(stat -fc %b -- \"$path\")\" = \"$blocks\" ] && printf '%s\\0' \"$path\"; done " \
-    "|\n"                                                                                                   \
-    "        du -0csxD -B1 --files0-from=- | tail -zn1 | tr '\\0' '\\n'\n"                                  \
+/* Subvolumes and overlays of one disk share only its size. The files of an overlay may have another device
+ * than their directories, so "du -x" would skip them. */
+#define SCRIPT_HEAD                                                                                   \
+    "sum() {\n"                                                                                       \
+    "    for path; do\n"                                                                              \
+    "        [ \"$(stat -fc %b -- \"$path\")\" = \"$blocks\" ] && find -H \"$path\" -xdev ! -type d " \
+    "-print0\n"                                                                                       \
+    "    done | du -0c -B1 --files0-from=- | tail -zn1 | tr '\\0' '\\n'\n"                            \
     "} 2>/dev/null\n"
 
 static void use_done(struct disk_use *use)

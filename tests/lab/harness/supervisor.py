@@ -151,9 +151,8 @@ def host_mounts(host: Host) -> None:
     lower = (host.own_dir / "lower").read_text()
     # Volatile: leaves out every sync of the root disk, which would take longer than all the rest of a boot.
     volatile = "" if os.path.ismount(host.own_dir) else ",volatile"  # page_cache.py needs the syncs.
-    # Without xino, the files on a host's own disk have another device than their directories, and "du -x" skips them.
     mount("overlay", root, "overlay", 0,
-          f"lowerdir={lower},upperdir={host.own_dir}/upper,workdir={host.own_dir}/work,xino=auto{volatile}")
+          f"lowerdir={lower},upperdir={host.own_dir}/upper,workdir={host.own_dir}/work{volatile}")
     if lower == "/" and os.path.ismount("/usr"):  # An overlay over "/" does not show what is mounted below it.
         bind("/usr", root / "usr", read_only=True)
 
