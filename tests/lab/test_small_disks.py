@@ -127,16 +127,21 @@ def test_a_mirror_moves_to_a_host_with_space(cluster: Cluster) -> None:
     assert "for the copies for mirrors" in reason, reason
 
 
+def end_frequent_rounds(cluster: Cluster, mirror: Host) -> None:
+    """A round that finds the disk full deletes the shadow without any claim."""
+    ctl(cluster, "apply", unit_file(cluster, "MirrorIntervalSec=4min"))
+    wait_until(lambda: time.time() - max(note.stat().st_mtime for note in mirror.root.glob("run/fleet/moves/*.note")) > 35, 90,
+               "the last round to be older than any claim")
+
+
 @lab_test(tier="long")
 def test_a_shadow_yields_to_a_release(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     home, mirror = start_ledger(cluster)
     sh(home, "head -c 150M /dev/urandom >/var/lib/db/large")
     wait_until(lambda: len(list(mirror.root.glob("var/lib/.fleet-move-*/[01]/large"))), 60, "both slots", accept=(2).__eq__)
-    ctl(cluster, "apply", unit_file(cluster, "MirrorIntervalSec=4min"))
     write_app(home, "web", 40)
-    wait_until(lambda: time.time() - max(note.stat().st_mtime for note in mirror.root.glob("run/fleet/moves/*.note")) > 35, 90,
-               "the last round to be older than any claim")
+    end_frequent_rounds(cluster, mirror)
     leave_free(home, 110)
     cluster.ctl(home, "apply", "/root/web", timeout=120)
     assert "Deleting the shadow of the mirror of db: a release" in sh(home, "journalctl -o cat -p warning")
@@ -154,6 +159,7 @@ def test_a_shadow_yields_to_a_pull(cluster: Cluster) -> None:
     home, mirror = start_ledger(cluster)
     sh(home, "head -c 200M /dev/urandom >/var/lib/db/large")
     wait_until(lambda: len(list(mirror.root.glob("var/lib/.fleet-move-*/[01]/large"))), 120, "both slots", accept=(2).__eq__)
+    end_frequent_rounds(cluster, mirror)
     leave_free(home, 120)  # Podman can also use the 300 MiB that ext4 reserves for root.
     path = write_quadlet(cluster.hosts[0], "web.container", f"Image={name}", "[X-Fleet]", f"MachineOf={DB}")
     cluster.ctl(cluster.hosts[0], "apply", path, timeout=240)
@@ -170,9 +176,12 @@ def test_disks_fill_at_random_moments(cluster: Cluster) -> None:
         file = write_app(asked, "web", draw.choice((5, 30, 60)))
         if cluster.ctl(asked, "apply", "/root/web", check=False, timeout=300).returncode == 0:
             healthy.append(file)
+            protected[:] = healthy[-2:]
+        else:  # If the failed revision is stored, a rollback chooses the last healthy one.
+            protected[:] = healthy[-1:]
 
     def check() -> None:
-        assert all(len(holders(cluster, file)) >= 2 for file in healthy[-2:]), f"a protected revision is gone: {healthy}"
+        assert all(len(holders(cluster, file)) >= 2 for file in protected), f"a protected revision is gone: {protected}"
         refusal = cluster.ctl(asked, "rollback", "--dry-run", WEB, check=False).stderr  # Full disks may leave no leader.
         assert "no longer in the file store" not in refusal, refusal
         assert kept.stat().st_size == 30 * MIB, "the kept copy is damaged"
@@ -187,6 +196,7 @@ def test_disks_fill_at_random_moments(cluster: Cluster) -> None:
     [home] = [host for host in cluster.hosts if host not in (first_home, mirror)]
     asked = cluster.hosts[0]
     healthy: list[str] = []
+    protected: list[str] = []
     precious = sh(first_home, "head -c 30M /dev/urandom | tee /var/lib/db/precious | sha256sum")
     cluster.ctl(asked, "move", DB, home.name, timeout=120)
     [kept] = wait_until(lambda: list(first_home.root.glob("var/lib/.fleet-move-*/old/precious")), 60, "the kept copy")
