@@ -154,14 +154,17 @@ def test_a_shadow_yields_to_a_release(cluster: Cluster) -> None:
 def test_a_shadow_yields_to_a_pull(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     registry = give_podman(cluster)
-    image = Image("1", base=[base_layer(), make_tar({"blob": bytes(500 * MIB)})])
+    image = Image("1", base=[base_layer(), make_tar({"blob": bytes(640 * MIB)})])
     name = registry.push("web:1", image)
     home, mirror = start_ledger(cluster)
-    sh(home, "head -c 200M /dev/urandom >/var/lib/db/large")
+    sh(home, "head -c 350M /dev/urandom >/var/lib/db/large")
     wait_until(lambda: len(list(mirror.root.glob("var/lib/.fleet-move-*/[01]/large"))), 120, "both slots", accept=(2).__eq__)
+    # A leader with a full disk steps down, and the next one begins with a round.
+    cluster.ctl(mirror, "transfer-leadership", mirror.name, check=False)
+    cluster.wait_leader(other_than=home)
     end_frequent_rounds(cluster, mirror)
-    leave_free(home, 120)  # Podman can also use the 300 MiB that ext4 reserves for root.
-    path = write_quadlet(cluster.hosts[0], "web.container", f"Image={name}", "[X-Fleet]", f"MachineOf={DB}")
+    leave_free(home, 120)  # Podman also gets the reserves of ext4 and of Raft, up to 400 MiB.
+    path = write_quadlet(cluster.hosts[0], "web.container", f"Image={name}", "[X-Fleet]", f"MachineID={home.machine_id}")
     cluster.ctl(cluster.hosts[0], "apply", path, timeout=240)
     assert has_image(home, image)
     assert "Deleting the shadow of the mirror of db: a release" in sh(home, "journalctl -o cat -p warning")
