@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The add-on publish: which sites fail, which logins count, and which snippets are used. Run by test_ctl.py."""
+"""The add-on publish: which sites fail, which logins count, which snippets are used, and closed routes. Run by test_ctl.py."""
 
 from __future__ import annotations
 
 import os
 import shutil
 import subprocess
+import sys
 from collections import Counter
+from pathlib import Path
 
-from bench import Bench
+from bench import Bench, Skip
 from test_directories import make
 from test_issuer import PUBLISH
 
@@ -97,3 +99,16 @@ def test_proxy_names_each_unused_snippet(b: Bench) -> None:
     b.fake.on("GET", "/services", json={"services": [{"name": "web", "urls": [{"url": "http://a.test"}]}]})
     said = b.run("apply", "--dry-run", "publish/")[2]
     assert all(f"conf.d/{name} is not used" in said for name in unused) and said.count("is not used") == len(unused), said
+
+
+def test_proxy_closes_routes(b: Bench) -> None:
+    isolated = ["unshare", "--map-root-user", "--net", "--mount"]
+    path = os.environ["PATH"] + ":/usr/sbin"
+    for program in ("haproxy", "socat", "openssl", "curl", "ip", "unshare"):
+        if not shutil.which(program, path=path):
+            raise Skip(f"{program} is not installed")
+    if subprocess.run([*isolated, "true"], capture_output=True).returncode != 0:
+        raise Skip("this user cannot create namespaces")
+    result = subprocess.run([*isolated, sys.executable, Path(__file__).with_name("closed_routes.py")],
+                            env={**os.environ, "PATH": path}, capture_output=True, text=True, timeout=900)
+    assert result.returncode == 0, result.stdout + result.stderr

@@ -22,6 +22,8 @@ routes() {
 	table 'https? (\*\.)?[a-z0-9.-]+ /[A-Za-z0-9/._~-]* [a-z0-9_-]+ [0-9a-f.:]+ [0-9]+( guarded| redirect=https?://[a-z0-9.-]+)?'
 }
 
+closed_services() { table 'closed [a-z0-9_-]+' | cut -d' ' -f2 | sort -u; }
+
 # Whether HAProxy can load all these files.
 can_load() {
 	{

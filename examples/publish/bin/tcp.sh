@@ -85,6 +85,7 @@ print_tcp_backend() { # NAME PORT SERVICE ADDRESS TARGET [LINE...]
 		    srvtcpka-intvl 10s
 		    default-server tcp-ut 1m
 	END
+	[[ $1 == probe-* ]] || print_closed_tcp_rules "$3"
 	print_tcp_snippet "$2" "$3"
 	printf '    %s\n' "${@:6}" "server service $4:$5"
 }
