@@ -211,8 +211,8 @@ def test_old_workers_close_and_open(p: Proxy) -> None:
 
 def test_http2(p: Proxy) -> None:
     def post(path: str) -> str:
-        return subprocess.run(["curl", "-sk", "--http2", "-dx", "-HHost: web.test", "-o/dev/null", "-w%{http_version} %{http_code}",
-                               f"https://127.0.0.1{path}"], text=True, capture_output=True).stdout
+        return subprocess.run(["curl", "-sk", "--http2", "-dx", "-HHost: web.test", "-o/dev/null", f"https://127.0.0.1{path}",
+                               "-w%{http_version} %{http_code}"], text=True, capture_output=True).stdout
 
     def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
         return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
@@ -233,7 +233,8 @@ def test_http2(p: Proxy) -> None:
     assert post("/") == "2 200" and "/first" in seen
     p.configure("web", reloads=True)
     post_on(3, b"/lost")
-    assert post("/lost") == "2 503" and "/lost" not in seen
+    results = {post("/lost-too") for _ in range(20)}
+    assert results == {"2 503"} and seen == ["/first", "/"], (results, seen)
 
 
 def test_a_retry_does_not_reach_the_next_instance(p: Proxy) -> None:

@@ -13,6 +13,8 @@ print_closed_rules() { # SERVICE
 	local refused="fleet_closed !{ fc_src $probe_source } || fleet_closed !{ method GET }"
 	echo "    acl fleet_closed str($1) -m str -f closed.list"
 	echo "    http-request set-log-level silent if $refused"
+	# If the response precedes the body, HAProxy 2.6 cancels the stream, and the client drops the response.
+	echo "    http-request wait-for-body time 5s if fleet_closed { fc_http_major ge 2 } !{ method GET }"
 	echo "    http-request return status 503 hdr Retry-After 5 hdr Cache-Control no-store $page if $refused"
 }
 
