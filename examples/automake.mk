@@ -20,7 +20,7 @@ dist_publish_DATA = \
 publishprogramsdir = $(publishdir)/bin
 dist_publishprograms_DATA = \
 	examples/publish/bin/attempts.sh examples/publish/bin/common.sh examples/publish/bin/lego.sh examples/publish/bin/rules.sh \
-	examples/publish/bin/tcp.sh \
+	examples/publish/bin/tcp.sh examples/publish/bin/closed.sh \
 	examples/publish/bin/failures.awk
 dist_publishprograms_SCRIPTS = examples/publish/bin/configure examples/publish/bin/issue examples/publish/bin/watch
 publishsnippetsdir = $(publishdir)/conf.d

@@ -56,6 +56,12 @@ enum move_task {
     /* Since FEATURE_LEVEL_TRIMS. For both machines of a kept mirror: deletes its shadow and its spare slot.
      */
     MOVE_TASK_TRIM,
+    /* Since FEATURE_LEVEL_POINTS. For the home of a part of a restore point (transfer/point.h). */
+    MOVE_TASK_COPY_POINT,     /* The first pass, while the units run. */
+    MOVE_TASK_FINISH_POINT,   /* The last pass. Fails if anything writes to the data meanwhile. */
+    MOVE_TASK_CHECK_POINT,    /* Whether the copy is complete. */
+    MOVE_TASK_EXCHANGE_POINT, /* Installs the copy, and keeps the data that it replaces. */
+    MOVE_TASK_DROP_POINT,
     MOVE_TASK_COUNT,
 };
 
@@ -79,6 +85,17 @@ enum data_condition {
 static inline bool move_task_receives(enum move_task task)
 {
     return task == MOVE_TASK_RECEIVE || task == MOVE_TASK_RECEIVE_ROUND;
+}
+
+static inline bool move_task_is_of_point(enum move_task task)
+{
+    return task >= MOVE_TASK_COPY_POINT && task <= MOVE_TASK_DROP_POINT;
+}
+
+/* Whether no process of the units may be left. */
+static inline bool move_task_needs_stop(enum move_task task)
+{
+    return task == MOVE_TASK_SEND_REST || task == MOVE_TASK_FINISH_POINT || task == MOVE_TASK_EXCHANGE_POINT;
 }
 
 static inline bool move_task_has_stream(enum move_task task)

@@ -93,6 +93,15 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/releases/undo.c raftstore/registry/releases/undo.h \
 	raftstore/registry/releases/upgrade.c \
 	raftstore/registry/releases/verdict.c raftstore/registry/releases/verdict.h \
+	raftstore/registry/restore_points/beginning.c \
+	raftstore/registry/restore_points/leaks.c \
+	raftstore/registry/restore_points/parts.c \
+	raftstore/registry/restore_points/phases.c \
+	raftstore/registry/restore_points/point_changes.c \
+	raftstore/registry/restore_points/points.c raftstore/registry/restore_points/points.h \
+	raftstore/registry/restore_points/snapshot.c \
+	raftstore/registry/restore_points/store.h \
+	raftstore/registry/restore_points/versions.c \
 	raftstore/registry/replicas.c raftstore/registry/replicas.h \
 	raftstore/registry/retries.c \
 	raftstore/registry/revision_ranks.c raftstore/registry/revision_ranks.h \

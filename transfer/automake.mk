@@ -6,6 +6,7 @@ transfer_libtransfer_a_SOURCES = \
 	transfer/jail.c transfer/jail.h \
 	transfer/labels.c transfer/labels.h \
 	transfer/orders.h \
+	transfer/point.c transfer/point.h \
 	transfer/privileges.c transfer/privileges.h \
 	transfer/programs.c transfer/programs.h \
 	transfer/receiver.c \

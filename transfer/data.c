@@ -191,18 +191,6 @@ static int discard(struct job *job, struct err *err)
     return 0;
 }
 
-/* Makes the site's empty copy, and returns its descriptor. */
-static int begin_copy(const struct site *site, int work, struct err *err)
-{
-    _cleanup_(closep) int copy =
-        mkdirat(work, SITE_PARTIAL, 0700) == 0 ? site_open_at(work, SITE_PARTIAL) : -1;
-
-    if (copy < 0 || fchmod(copy, 0755) < 0)
-        return fail("create a directory beside it", err);
-    site_label_copy(site, copy);
-    return TAKE_FD(copy);
-}
-
 /* ---- read ---- */
 
 /* Unlike a move, a reader renames nothing. So the data may be a mount point, or the target of root's link. */
@@ -244,7 +232,7 @@ static int make_copies(struct job *job, struct err *err)
         if (strlist_has(&job->live, site->name))
             continue;
         work = site_open_work(site, READ_ID, err);
-        job->shown[i] = work < 0 ? work : begin_copy(site, work, err);
+        job->shown[i] = work < 0 ? work : site_begin_copy(site, work, err);
         if (job->shown[i] < 0)
             return site_blame(site, -EIO, err);
         shadows[count++] = (struct shadow){site->name, data, .copy = job->shown[i]};
@@ -360,7 +348,7 @@ static int fill_copies(struct job *job, struct err *err)
             return site_blame(site, present, err);
         work = site_open_target(
             site, present >= 0 ? site->is_private : strlist_has(&job->private, site->name), err);
-        job->shown[i] = work < 0 ? work : begin_copy(site, work, err);
+        job->shown[i] = work < 0 ? work : site_begin_copy(site, work, err);
         if (job->shown[i] < 0)
             return site_blame(site, -EIO, err);
     }

@@ -17,6 +17,7 @@
 #include "protocol/move_task.h"
 #include "transfer/inventories/condition.h"
 #include "transfer/inventories/watcher.h"
+#include "transfer/point.h"
 #include "transfer/privileges.h"
 #include "transfer/programs.h"
 #include "transfer/rounds/round.h"
@@ -189,7 +190,8 @@ static bool ends_mirror(enum move_task task, const struct site *site)
 static int run(enum move_task task, const struct options *options, struct site *sites, size_t count,
                struct err *err)
 {
-    if (task >= MOVE_TASK_SEND_ROUND && task != MOVE_TASK_DIGEST && options->mirror_id == 0)
+    if (task >= MOVE_TASK_SEND_ROUND && task != MOVE_TASK_DIGEST && !move_task_is_of_point(task) &&
+        options->mirror_id == 0)
         return err_set(err, -EINVAL, "the task needs a mirror");
     if (ends_mirror(task, &sites[0]) && slots_delete(sites, count, err) < 0)
         return -EIO;
@@ -213,6 +215,11 @@ static int run(enum move_task task, const struct options *options, struct site *
     case MOVE_TASK_EXAMINE: return examine(sites, count, options->generation, err);
     case MOVE_TASK_DIGEST: return digest(sites, count, err);
     case MOVE_TASK_TRIM: return slots_trim(sites, count, err);
+    case MOVE_TASK_COPY_POINT: return point_copy(sites, count, err);
+    case MOVE_TASK_FINISH_POINT: return point_finish(sites, count, err);
+    case MOVE_TASK_CHECK_POINT: return for_each(point_check, sites, count, err);
+    case MOVE_TASK_EXCHANGE_POINT: return point_exchange(sites, count, options->forces, err);
+    case MOVE_TASK_DROP_POINT: return for_each(point_drop, sites, count, err);
     default: return err_set(err, -EINVAL, "this version does not know the task");
     }
 }

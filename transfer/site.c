@@ -311,6 +311,17 @@ void site_label_copy(const struct site *site, int copy)
         labels_copy(data, copy);
 }
 
+int site_begin_copy(const struct site *site, int work, struct err *err)
+{
+    _cleanup_(closep) int copy =
+        mkdirat(work, SITE_PARTIAL, 0700) == 0 ? site_open_at(work, SITE_PARTIAL) : -1;
+
+    if (copy < 0 || fchmod(copy, 0755) < 0)
+        return fail("create a directory beside it", err);
+    site_label_copy(site, copy);
+    return TAKE_FD(copy);
+}
+
 /* ---- what would stay behind ---- */
 
 static int check_writers(int data, const struct users_search *search, struct err *err)
@@ -541,6 +552,6 @@ int site_check_old(struct site *site, struct err *err)
 int site_purge(struct site *site, struct err *err)
 {
     if (site->move_id >= RESTORE_ID_MIN)
-        return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD, SITE_DISPLACED), err);
+        return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_COMPLETE, SITE_OLD, SITE_DISPLACED), err);
     return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD, SITE_OLD_EMPTY), err);
 }

@@ -75,6 +75,9 @@ int site_find_work(const struct site *site, uint64_t id); /* -ENOENT: there is n
 /* Lets the files of a volume's copy inherit its SELinux label. site_install() labels a state directory. */
 void site_label_copy(const struct site *site, int copy);
 
+/* Makes an empty SITE_PARTIAL in the work directory, and returns its descriptor. */
+int site_begin_copy(const struct site *site, int work, struct err *err);
+
 /* Opens a directory, but no link. Returns a negative errno without a text. */
 int site_open_at(int directory, const char *name);
 /* An entry that is no directory, or cannot be read, counts as having some. */

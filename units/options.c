@@ -349,6 +349,10 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"AllPorts", NULL, XFLEET_LINE, service_parse_all_ports, .era = REQUIREMENTS_REACH},
     [XFLEET_WAITS_FOR] =
         {"WaitsFor", NULL, XFLEET_INSTANCE_WORDS, service_parse_wait, .era = REQUIREMENTS_REACH, .is_list = true},
+    [XFLEET_ROLLBACK_WITH_STATE] =
+        {"RollbackWithState", NULL, XFLEET_LINE, point_parse_wanted, .era = REQUIREMENTS_REACH},
+    [XFLEET_ROLLBACK_EXCLUDE] =
+        {"RollbackExclude", NULL, XFLEET_LINE, point_parse_excluded, .era = REQUIREMENTS_REACH, .is_list = true},
     [XFLEET_RELEASED_BY] =
         {"ReleasedBy", NULL, XFLEET_LINE, release_parse_clients, .era = REQUIREMENTS_RELEASES, .is_list = true},
 };

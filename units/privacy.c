@@ -21,3 +21,14 @@ enum port_closing privacy_of_port(const struct requirements *r, const struct ann
         return PORT_CLOSES_ALWAYS;
     return r->service.dynamic || !is_public_by_default(port) ? PORT_CLOSES_PLAIN : PORT_STAYS_OPEN;
 }
+
+bool privacy_closes(const struct requirements *r, const struct announced_port *port, bool closes_published,
+                    bool closes_plain)
+{
+    switch (privacy_of_port(r, port)) {
+    case PORT_CLOSES_ALWAYS: return true;
+    case PORT_CLOSES_PLAIN: return closes_plain;
+    case PORT_CLOSES_PUBLISHED: return closes_published;
+    default: return false;
+    }
+}

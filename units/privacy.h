@@ -12,3 +12,7 @@ enum port_closing {
 };
 
 enum port_closing privacy_of_port(const struct requirements *r, const struct announced_port *port);
+
+/* Whether the port is closed. The two flags say what the setting private_ports covers. */
+bool privacy_closes(const struct requirements *r, const struct announced_port *port, bool closes_published,
+                    bool closes_plain);

@@ -169,7 +169,8 @@ const char *publish_parse(struct requirements *r, const char *value)
 static const char *const rule_words[PROXY_RULE_COUNT] = {[PROXY_RULE_ALLOW] = "allow",
                                                          [PROXY_RULE_PASSWORD] = "password",
                                                          [PROXY_RULE_REDIRECT] = "redirect",
-                                                         [PROXY_RULE_TCP] = "tcp"};
+                                                         [PROXY_RULE_TCP] = "tcp",
+                                                         [PROXY_RULE_CLOSED] = "closed"};
 
 const char *proxy_rule_word(enum proxy_rule rule)
 {

@@ -31,6 +31,7 @@ enum proxy_rule {
     PROXY_RULE_PASSWORD,
     PROXY_RULE_REDIRECT,
     PROXY_RULE_TCP,
+    PROXY_RULE_CLOSED, /* The routes of an application that is updated in one stop. No option asks for it. */
     PROXY_RULE_COUNT,
 };
 

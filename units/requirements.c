@@ -353,6 +353,7 @@ void requirements_free(struct requirements *r)
     strlist_done(&r->grants.claims);
     addon_rules_done(&r->addon);
     state_rules_done(&r->state);
+    strlist_done(&r->point.excluded);
     strlist_done(&r->prepare.commands);
     dependencies_done(&r->dependencies);
     credential_uses_done(&r->credentials);
@@ -473,7 +474,7 @@ int requirements_check(const struct requirements *r, struct err *err)
     if (code == 0)
         code = check_peers(r, &r->replaces, "replace", err);
     if (code == 0 && r->error_count == 0)
-        code = mirror_check(r, err);
+        code = mirror_check(r, err) ?: point_rules_check(r, err);
     if (code < 0)
         return code;
     for (size_t i = 0; i < ARRAY_SIZE(rules); i++)

@@ -26,6 +26,7 @@
 #include "units/health/health.h"
 #include "units/job.h"
 #include "units/local_state/mirror.h"
+#include "units/local_state/restore_point.h"
 #include "units/local_state/rules.h"
 #include "units/placement.h"
 #include "units/prepare/rules.h"
@@ -102,6 +103,7 @@ struct requirements {
     struct job_rules job;
     struct state_rules state;
     struct mirror_rules mirror;
+    struct point_rules point;
     struct service_rules service;
     struct publish_rules publish;
     struct addon_rules addon;

@@ -25,6 +25,7 @@
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/templates.h"
+#include "raftstore/registry/restore_points/points.h"
 
 /* How many followers, and followers of followers (MachineOf), are checked. Groups are small. */
 #define FOLLOWERS_MAX 64u
@@ -53,7 +54,8 @@ static bool keeps_old_copy(const struct scheduler *scheduler, const struct host 
 static uint64_t wanted_generation(const struct scheduler *scheduler, const struct host *host,
                                   const struct registry_unit *unit)
 {
-    if (unit == NULL || host->removed || mover_hold(scheduler, host, unit) != NULL)
+    if (unit == NULL || host->removed || mover_hold(scheduler, host, unit) != NULL ||
+        registry_holding_point(scheduler->registry, unit, host->id) != NULL)
         return 0;
     /* The old machine keeps the generation that this leader has assigned to it, if any. */
     if (keeps_old_copy(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))

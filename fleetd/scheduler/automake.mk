@@ -17,6 +17,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checks/found_data.c \
 	fleetd/scheduler/checks/loose_data.c \
 	fleetd/scheduler/checks/homes.c \
+	fleetd/scheduler/checks/restore_points.c \
 	fleetd/scheduler/checks/rollbacks.c \
 	fleetd/scheduler/checks/instances.c \
 	fleetd/scheduler/checks/mirrors.c \
@@ -153,6 +154,11 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/reboots/stops.c fleetd/scheduler/reboots/stops.h \
 	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/watches.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
+	fleetd/scheduler/restore_points/closure.c fleetd/scheduler/restore_points/closure.h \
+	fleetd/scheduler/restore_points/driver.c fleetd/scheduler/restore_points/driver.h \
+	fleetd/scheduler/restore_points/instances.c fleetd/scheduler/restore_points/instances.h \
+	fleetd/scheduler/restore_points/preparation.c fleetd/scheduler/restore_points/preparation.h \
+	fleetd/scheduler/restore_points/progress.c fleetd/scheduler/restore_points/progress.h \
 	fleetd/scheduler/rollouts/agenda.c fleetd/scheduler/rollouts/agenda.h \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \

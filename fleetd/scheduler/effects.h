@@ -29,6 +29,7 @@ enum proposal_kind {
     PROPOSAL_VERIFIED,   /* Homes from a backup (homes/restore.h). */
     PROPOSAL_MOVE,       /* The next phase of a move (move/mover.h). */
     PROPOSAL_MIRROR,     /* A mirror begins or ends, or a move to it begins (mirrors/mirrors.h). */
+    PROPOSAL_POINT,      /* The next phase of a restore point (restore_points/driver.h). */
     PROPOSAL_DIGESTS,    /* Digests of images (prepare/digests.h). */
     PROPOSAL_NOTES,      /* Events and problems (events/notes.h). */
     PROPOSAL_REBOOTS,    /* Steps of rolling reboots (reboots/queue.h). */

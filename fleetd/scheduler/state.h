@@ -208,6 +208,8 @@ struct scheduler {
     struct name_map digest_offers;     /* prepare/digests.h */
     struct reboot_watches *reboots;    /* reboots/watches.h */
     struct name_map move_runs;         /* move/mover.h */
+    struct name_map point_runs;        /* restore_points/progress.h */
+    uint64_t point_version;            /* registry_point_changes() at their last review. */
     struct trials *trials;             /* move/trial.h */
     struct mirrors *mirrors;           /* mirrors/state.h */
 };

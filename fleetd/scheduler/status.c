@@ -31,6 +31,7 @@
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/successor.h"
+#include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/separated_units.h"
 #include "raftstore/registry/credentials.h"
@@ -530,6 +531,7 @@ static void status_placed(struct scheduler_status *status, const struct schedule
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
     const struct scheduler_report *report = host_report(host, unit->name);
+    const struct registry_point *point;
     enum unit_outcome outcome;
     char *job;
 
@@ -550,6 +552,11 @@ static void status_placed(struct scheduler_status *status, const struct schedule
     }
     if (mover_hold(scheduler, host, unit) != NULL) {
         set_outcome(status, OUTCOME_WAITING, mover_describe(scheduler, mover_hold(scheduler, host, unit)));
+        return;
+    }
+    point = registry_holding_point(scheduler->registry, unit, host->id);
+    if (point != NULL) {
+        set_outcome(status, OUTCOME_WAITING, point_describe(scheduler, point));
         return;
     }
     if (host->state == MACHINE_READY && status_unprepared(status, scheduler, unit))

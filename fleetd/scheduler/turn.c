@@ -40,6 +40,7 @@
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/reboots/watches.h"
+#include "fleetd/scheduler/restore_points/driver.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/urls/served_sites.h"
 
@@ -224,6 +225,7 @@ static const struct controller controllers[] = {
      .done = scheduler_forget_rollouts,
      .outcome = scheduler_end_rollout_steps,
      .proposal = PROPOSAL_ROLLOUTS},
+    {.review = points_review, .deadline_ms = points_deadline_ms, .done = points_done},
     {.review = mover_review, .deadline_ms = mover_deadline_ms, .done = mover_done},
     {.review = returns_review,
      .deadline_ms = returns_deadline_ms,

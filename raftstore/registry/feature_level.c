@@ -52,7 +52,7 @@ static const struct feature_level levels[] = {
             "rollouts that judge published URLs, the record of releases, the rollback of an application; "
             "Compose services that get a schedule or replicas; the next machine after a failed move; "
             "AllPorts= and WaitsFor=; Publish=tcp://; "
-            "placement by devices; the record of a restore, and clean --dry-run"},
+            "placement by devices; the record of a restore, and clean --dry-run; RollbackWithState="},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -113,6 +113,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->begins_point)
+        return FEATURE_LEVEL_POINTS;
     if (change->has_reach)
         return FEATURE_LEVEL_REACH;
     if (change->defers)
@@ -280,6 +282,7 @@ unsigned level_of_command(const Fleet__Command *command)
         return command->change_homes->n_lost_uses > 0 ? FEATURE_LEVEL_DOUBTED_HOMES
                                                       : FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_CHANGE_MOVE: return level_of_move(command->change_move);
+    case FLEET__COMMAND__BODY_CHANGE_POINT: return FEATURE_LEVEL_POINTS;
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
         return command->change_reboots->action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL &&
                        command->change_reboots->n_steps > 0

@@ -182,6 +182,8 @@
 #define FEATURE_LEVEL_RESTORES 15u
 /* MOVE_TASK_TRIM. */
 #define FEATURE_LEVEL_TRIMS 15u
+/* RollbackWithState= and restore points (restore_points/points.h). */
+#define FEATURE_LEVEL_POINTS 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

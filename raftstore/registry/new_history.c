@@ -114,6 +114,7 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
         if (lost_use_is_settled(use))
             name_map_remove(&registry->lost_uses, use);
     registry_moves_restored(registry);
+    registry_points_restored(registry);
     registry->wall_ms = renewal->wall_ms;
     if (renewal->cluster_id != NULL)
         registry_note(registry, EVENT_CLUSTER_RESTORED, "", renewal->machine_id, "from a backup");

@@ -158,6 +158,8 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
     case FLEET__COMMAND__BODY_CHANGE_HOMES:
         return registry_apply_change_homes(registry, command->change_homes);
     case FLEET__COMMAND__BODY_CHANGE_MOVE: return registry_apply_change_move(registry, command->change_move);
+    case FLEET__COMMAND__BODY_CHANGE_POINT:
+        return registry_apply_change_point(registry, command->change_point);
     case FLEET__COMMAND__BODY_PIN_IMAGES: return registry_apply_pin_images(registry, command->pin_images);
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
         return registry_apply_change_reboots(registry, command->change_reboots);
@@ -180,6 +182,7 @@ static int apply_command(struct registry *registry, const Fleet__Command *comman
     /* Not after placements and runs: they would bring back an instance that a user has just destroyed. */
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS ||
         command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS ||
+        command->body_case == FLEET__COMMAND__BODY_CHANGE_POINT ||
         command->body_case == FLEET__COMMAND__BODY_SET_LEVEL)
         registry_update_timer_instances(registry, first);
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
@@ -188,6 +191,23 @@ static int apply_command(struct registry *registry, const Fleet__Command *comman
         registry_update_tied_leases(registry, first, level);
     registry->has_new_files = false;
     return r;
+}
+
+/* Only these commands change homes, moves or applications. */
+static void review_points(struct registry *registry, const Fleet__Command *command)
+{
+    switch (command->body_case) {
+    case FLEET__COMMAND__BODY_CHANGE_UNITS:
+    case FLEET__COMMAND__BODY_CHANGE_POINT:
+    case FLEET__COMMAND__BODY_CHANGE_HOMES:
+    case FLEET__COMMAND__BODY_CHANGE_MOVE:
+    case FLEET__COMMAND__BODY_REMOVE_MACHINE:
+        registry_points_end_beginning(registry);
+        registry_points_review(registry);
+        registry_index_changes(registry);
+        break;
+    default: break;
+    }
 }
 
 static void request_free(struct request *request)
@@ -263,6 +283,7 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
         registry->muted_count = 0;
         registry_index_changes(registry);
         registry_releases_end_command(registry, command);
+        review_points(registry, command);
         registry->applying = false;
         registry_close_units(registry);
         registry->last.version = registry->version;
@@ -352,6 +373,7 @@ void registry_clear(struct registry *registry)
     registry_notices_clear(registry);
     registry_sites_clear(registry);
     registry_releases_clear(registry);
+    registry_points_clear(registry);
     registry_homes_clear(registry);
     registry_moves_clear(registry);
     registry_security_clear(registry);

@@ -11,7 +11,8 @@ enum revision_rank {
     RANK_HISTORY,
     RANK_WAY_BACK, /* The unit's or its application's rollback returns to it. Only file_store_size drops it.
                     */
-    RANK_NEEDED,   /* The newest and the last healthy revision, and the one to which a rollout may return. */
+    RANK_NEEDED,   /* The newest and the last healthy revision, and the one to which a rollout or a restore
+                      point may return. */
 };
 
 enum revision_rank revision_rank(const struct registry *registry, const struct registry_unit *unit,

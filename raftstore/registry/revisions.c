@@ -260,7 +260,7 @@ static bool is_in_use(const struct registry *registry, const struct registry_uni
 static bool must_keep(const struct registry *registry, const struct registry_unit *unit,
                       const struct registry_revision *revision)
 {
-    return revision == registry_revision_before(unit) ||
+    return revision == registry_revision_before(unit) || registry_point_needs(registry, unit, revision) ||
            (registry->level >= FEATURE_LEVEL_COPIES &&
             revision == registry_revision_with(registry, unit, revision->content) &&
             is_in_use(registry, unit, revision->content));

@@ -38,8 +38,13 @@ static int check_state(struct registry *registry, const struct registry_unit *un
     const bool goes_on = state == ROLLOUT_RUNNING || (rollout != NULL && rollout->unfinished);
     const bool waits_for_needs = rollout != NULL && rollout->paused_for_needs != 0;
     const bool waits_for_ports = rollout != NULL && rollout->paused_for_ports;
+    const struct registry_point *point = registry_open_point_of(registry, unit->name);
     struct err err = {0};
 
+    /* The leader may have decided on this step before the point was taken to its phase. */
+    if (point != NULL && point_gates_rollouts(point) &&
+        change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE)
+        return registry_points_refuse_busy(registry, point);
     /* A user's pause keeps the leader from continuing the rollout. */
     if ((waits_for_needs || waits_for_ports) && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE)
         return 0;
@@ -63,6 +68,8 @@ static int check_state(struct registry *registry, const struct registry_unit *un
             return 0;
         return registry_refuse(registry, -EINVAL, "no rollout of unit %s is paused", unit->name);
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK:
+        if (point != NULL)
+            return registry_points_refuse_busy(registry, point);
         if (registry_check_rollback(unit, change->back_to, &err) == 0)
             return 0;
         return registry_refuse(registry, -EINVAL, "%s", err.text);
@@ -270,7 +277,8 @@ static void destroy_succeeded(struct registry *registry, const Fleet__ChangeRoll
     for (size_t i = 0; i < command->n_changes; i++) {
         const struct registry_unit *unit = registry_unit(registry, command->changes[i]->unit);
 
-        if (registry_newest_revision(unit)->state == ROLLOUT_DONE)
+        if (registry_newest_revision(unit)->state == ROLLOUT_DONE &&
+            registry_open_point_of(registry, unit->name) == NULL)
             registry_list_succeeded(registry, unit, &names);
     }
     for (size_t i = 0; i < names.count; i++)

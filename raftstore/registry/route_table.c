@@ -140,6 +140,20 @@ static void list_claims(const struct registry *registry, struct strlist *ret)
     strlist_sort(ret);
 }
 
+/* A proxy that does not know such a line never meets one. */
+static void add_closed(const struct registry *registry, struct strlist *lines)
+{
+    _cleanup_(strlist_done) struct strlist services = {0};
+
+    for (const struct registry_point *point = registry->open_points; point != NULL; point = point->open_next)
+        if (point_closes_routes(point))
+            point_add_published(registry, point, &services);
+    if (services.count == 0 || point_check_proxies(registry, &(struct err){0}) < 0)
+        return;
+    for (size_t i = 0; i < services.count; i++)
+        strlist_take(lines, xasprintf("%s %s\n", proxy_rule_word(PROXY_RULE_CLOSED), services.items[i]));
+}
+
 char *registry_route_table(const struct registry *registry)
 {
     _cleanup_(strlist_done) struct strlist keys = {0}, lines = {0};
@@ -163,6 +177,7 @@ char *registry_route_table(const struct registry *registry)
         }
     for (size_t i = 0; i < keys.count; i++)
         strlist_done(&claims[i]);
+    add_closed(registry, &lines);
     strlist_sort(&lines);
     return strlist_join(&lines, "");
 }

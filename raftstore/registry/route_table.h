@@ -8,6 +8,7 @@
  *      tcp :2222 / git 10.96.3.9 22
  *      allow wiki /admin 192.0.2.0/24,2001:db8::1
  *      password wiki / staff
+ *      closed wiki
  *
  * If several services claim a name and path (route_claims.h), the one in the present table keeps it. Pure. */
 #pragma once

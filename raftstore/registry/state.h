@@ -17,6 +17,7 @@
 #include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "raftstore/registry/security.h"
 #include "raftstore/registry/snapshots/unit_records.h"
 
@@ -118,6 +119,7 @@ struct registry {
     struct name_map lost_uses;          /* homes/lost_uses.h */
     struct name_map sites;              /* sites.h */
     struct registry_move *open_moves, *past_moves, *mirrors;
+    struct registry_point *points, *open_points; /* restore_points/points.h */
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
     struct registry_removed *removed;        /* Oldest first. */
@@ -132,6 +134,7 @@ struct registry {
     struct registry_list *indexes[INDEX_COUNT];
     struct name_index lists_by_key[INDEX_COUNT];
     uint64_t route_changes; /* See registry_route_changes(). */
+    uint64_t point_changes; /* See registry_point_changes(). */
     /* A command may change any unit that it looks up. These are opened, and get a new record at its end. */
     /* While a command is applied that may leave replicas out: how many it may still create. Otherwise NULL.
      */
@@ -303,6 +306,12 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
 /* Gives the unit its deferred revision. That ends the rollout, unless a user has started the unit meanwhile.
  */
 void registry_end_deferral(struct registry *registry, struct registry_unit *unit);
+/* All instances get the deferred revision now, and are launched. The rollout only watches them. */
+void registry_end_deferral_at_once(struct registry *registry, struct registry_unit *unit);
+/* Makes a change without a text to a unit, or to a template and its replicas. */
+void registry_change_state(struct registry *registry, const Fleet__UnitChange *change);
+/* The leader's own destruction of a unit. */
+void registry_destroy_unit(struct registry *registry, const char *name, const char *reason);
 
 /* ---- events.c ---- */
 
@@ -504,6 +513,26 @@ void registry_releases_begin(struct registry *registry);
 section_writer registry_write_releases;
 section_reader registry_restore_release;
 void registry_releases_clear(struct registry *registry);
+
+/* ---- restore_points/ ---- */
+
+/* The steps of the command ChangeUnits. The third one returns whether the unit keeps its file, or is not
+ * destroyed yet. The last one comes after the release is recorded. */
+int registry_points_check_change(struct registry *registry, const Fleet__UnitChange *change);
+void registry_points_begin(struct registry *registry, const Fleet__ChangeUnits *command);
+bool registry_points_postpone(struct registry *registry, const Fleet__UnitChange *change);
+void registry_points_end_beginning(struct registry *registry);
+
+int registry_points_refuse_busy(struct registry *registry, const struct registry_point *point);
+int registry_apply_change_point(struct registry *registry, const Fleet__ChangePoint *command);
+/* Ends the points whose data has left its home, and forgets those without an application. The indexes must
+ * be current. */
+void registry_points_review(struct registry *registry);
+void registry_points_note_restore(struct registry *registry, const char *unit); /* The unit exists. */
+void registry_points_restored(struct registry *registry);                       /* A new history begins. */
+section_writer registry_write_points;
+section_reader registry_restore_point;
+void registry_points_clear(struct registry *registry);
 
 /* ---- runs.c ---- */
 

@@ -343,10 +343,10 @@ static bool keeps_content(const struct registry_unit *unit, const Fleet__UnitCha
                                    memcmp(change->text.data, wanted->text, wanted->text_size) == 0)));
 }
 
-/* Makes the change, but only stores its content. The revision in use counts as healthy, so that a rollback
- * returns to it. */
+/* Makes the change, but only stores its content. A revision that has never had to run counts as healthy, so
+ * that a rollback returns to it. */
 static void defer_content(struct registry *registry, const Fleet__UnitChange *change,
-                          const struct registry_revision *about)
+                          const struct registry_revision *about, bool awaits_point)
 {
     struct registry_unit *unit = find_unit(registry, change->name);
     struct registry_revision revision = *about;
@@ -358,29 +358,29 @@ static void defer_content(struct registry *registry, const Fleet__UnitChange *ch
     revision.deferred = revision.at_once = true;
     revision.file_replicas = change->file_replicas;
     revision.legacy = change->legacy;
-    if (revision.content != NULL && revision.content != registry_wanted_content(unit)) {
-        begin_revision(registry, unit, &revision, true);
+    if (revision.content != NULL && (awaits_point || revision.content != registry_wanted_content(unit))) {
+        const bool has_run = registry_wanted_state(unit) == UNIT_STATE_LAUNCHED &&
+                             registry_open_point_of(registry, unit->name) != NULL;
+
+        begin_revision(registry, unit, &revision, !has_run || change->was_healthy);
         registry_releases_note_revision(registry, unit, false);
     }
     rest.has_text = rest.roll = false;
+    rest.restart = rest.restart && !awaits_point;
     rest.file_replicas = 0;
     change_any(registry, &rest);
     registry_update_copies(registry, unit);
     registry_content_put(registry, revision.content);
 }
 
-void registry_end_deferral(struct registry *registry, struct registry_unit *unit)
+static void take_deferred(struct registry *registry, struct registry_unit *unit, enum unit_state state,
+                          bool at_once)
 {
     struct registry_revision *rollout = &unit->revisions[unit->revision_count - 1];
     const bool is_global = registry_requirements(unit, rollout->content)->global;
     const bool is_job = unit->requirements->job.run_once;
-    enum unit_state state = registry_wanted_state(unit);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
-    /* A command that a user has started would run again with the new revision. */
-    if (state == UNIT_STATE_LAUNCHED && unit->requirements->job.ends && !unit->requirements->job.remains &&
-        !is_job)
-        state = UNIT_STATE_LOADED;
     change.name = unit->name;
     change.keep_run = change.keeps_result = true;
     if (is_global && unit->target[0] != '\0') { /* It gives up its machine first. */
@@ -392,13 +392,35 @@ void registry_end_deferral(struct registry *registry, struct registry_unit *unit
     change.has_text = true;
     change.text = registry_text_of(rollout->content);
     change.file_replicas = rollout->file_replicas;
-    change.roll = state == UNIT_STATE_LAUNCHED && !is_job && !is_global && !unit->requirements->global;
+    change.roll =
+        state == UNIT_STATE_LAUNCHED && !at_once && !is_job && !is_global && !unit->requirements->global;
     rollout->deferred = false;
     rollout->at_once = !change.roll;
     if (state != UNIT_STATE_LAUNCHED || is_job)
         registry_rollout_set_state(registry, unit, ROLLOUT_DONE, "");
     change_any(registry, &change);
     strlist_add(&registry->changes.units, unit->name);
+}
+
+void registry_end_deferral(struct registry *registry, struct registry_unit *unit)
+{
+    const struct job_rules *job = &unit->requirements->job;
+    const enum unit_state state = registry_wanted_state(unit);
+    /* A command that a user has started would run again with the new revision. */
+    const bool would_run_again = state == UNIT_STATE_LAUNCHED && job->ends && !job->remains && !job->run_once;
+
+    take_deferred(registry, unit, would_run_again ? UNIT_STATE_LOADED : state, false);
+}
+
+void registry_end_deferral_at_once(struct registry *registry, struct registry_unit *unit)
+{
+    take_deferred(registry, unit, UNIT_STATE_LAUNCHED, true);
+}
+
+void registry_change_state(struct registry *registry, const Fleet__UnitChange *change)
+{
+    assert(!change->has_text && !change->destroy);
+    change_any(registry, change);
 }
 
 /* What the change means to people; EVENT_KIND_COUNT: nothing but new content. 'unit' is NULL if it was
@@ -463,20 +485,26 @@ static void prepare_destroy(struct registry *registry, struct registry_unit *uni
     registry_pass_on_history(registry, unit);
 }
 
-void registry_destroy_succeeded(struct registry *registry, const char *name)
+void registry_destroy_unit(struct registry *registry, const char *name, const char *reason)
 {
-    _cleanup_(freep) char *successor = successor_other_name(name),
-                          *reason = xasprintf("%s has taken over", successor);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
     change.name = (char *)name;
     change.destroy = true;
-    change.reason = reason;
+    change.reason = (char *)reason;
     prepare_destroy(registry, find_unit(registry, name));
     change_any(registry, &change);
     note_event(registry, &change, UNIT_STATE_LAUNCHED,
                &(struct registry_revision){.user = "", .message = ""});
     registry_forget_unused_successes(registry);
+}
+
+void registry_destroy_succeeded(struct registry *registry, const char *name)
+{
+    _cleanup_(freep) char *successor = successor_other_name(name),
+                          *reason = xasprintf("%s has taken over", successor);
+
+    registry_destroy_unit(registry, name, reason);
 }
 
 int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command)
@@ -489,7 +517,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
     int r;
 
     for (size_t i = 0; i < command->n_changes; i++) {
-        r = registry_unit_check_change(registry, command->changes[i]);
+        r = registry_unit_check_change(registry, command->changes[i])
+                ?: registry_points_check_change(registry, command->changes[i]);
         if (r < 0)
             return r;
         skips_version = skips_version || restarts_held_back(registry, command->changes[i]);
@@ -500,6 +529,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
     if (r < 0)
         return r;
     registry->version += skips_version ? 2 : 1;
+    registry_points_begin(registry, command);
     if (command->adds_replicas)
         add_deferred(registry);
     registry->replicas_left = registry->level >= FEATURE_LEVEL_LARGE ? &replicas_left : NULL;
@@ -510,11 +540,15 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         const enum unit_state before = unit != NULL ? registry_wanted_state(unit) : UNIT_STATE_INACTIVE;
         const bool inherits = unit == NULL && name_set_count(&left_ports) > 0;
         Fleet__UnitChange now = *change;
+        bool awaits_point;
 
         if (registry_unit_check_change(registry, change) < 0)
             continue;
+        awaits_point = registry_points_postpone(registry, change);
         if (change->destroy && command->release != NULL)
             registry_releases_note_removal(registry, unit);
+        if (change->destroy && awaits_point)
+            continue;
         if (change->destroy)
             prepare_destroy(registry, find_unit(registry, change->name));
         if (change->has_text)
@@ -524,8 +558,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         now.roll = false; /* Without a history there is no rollout that would bring the change. */
         if (!has_history(registry, change))
             change_any(registry, &now);
-        else if (keeps_content(unit, change))
-            defer_content(registry, change, &about);
+        else if (awaits_point || keeps_content(unit, change))
+            defer_content(registry, change, &about, awaits_point);
         else
             registry_change_content(registry, change, &about);
         if (skips_version && restarts_held_back(registry, change))

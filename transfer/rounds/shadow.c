@@ -226,6 +226,22 @@ int shadows_update(struct shadow *shadows, size_t count, const struct strlist *u
     return r;
 }
 
+/* A saved roster has only entries that the copy has, and trusts each stamp that is not unsure. */
+int shadows_approach(struct shadow *shadows, size_t count, struct err *err)
+{
+    const int r = copy_running(&(struct update){shadows, count, 0}, err);
+
+    for (struct shadow *shadow = shadows; shadow < shadows + count && r == 0; shadow++)
+        for (struct item *item = shadow->roster.items; item < shadow->roster.items + shadow->roster.count;
+             item++) {
+            if (!(item->flags & ITEM_COPIED))
+                item->flags &= ~ITEM_PRESENT;
+            if (item->flags & ITEM_STALE)
+                item->flags |= ITEM_UNSURE;
+        }
+    return r;
+}
+
 bool shadow_verify(struct shadow *shadow)
 {
     if (!shadow->roster.knows_copy || shadow->roster.copy_digest != digest_of_copy(shadow))

@@ -29,6 +29,10 @@ int shadows_survey(struct shadow *shadows, size_t count, uint64_t *ret_digest, s
 int shadows_update(struct shadow *shadows, size_t count, const struct strlist *units, uint64_t pause_max_ms,
                    struct shadow_result *ret, struct err *err);
 
+/* After a survey: only the passes that shadows_update() makes before the pause. The copy is of no moment, but
+ * a later update with these rosters has little left to do. */
+int shadows_approach(struct shadow *shadows, size_t count, struct err *err);
+
 /* Walks the copy, and returns whether only updates have changed it. If not, the next one compares all. */
 bool shadow_verify(struct shadow *shadow);
 

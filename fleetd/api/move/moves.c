@@ -24,6 +24,7 @@
 static const char *const kinds[MOVE_KIND_COUNT] = {
     [MOVE_TO_MIRROR] = "to-mirror", [MOVE_SWITCHOVER] = "to-mirror", [MOVE_FAILOVER] = "failover",
     [MOVE_TAKEOVER] = "failover",   [MOVE_REVERT] = "revert",        [MOVE_RESTORE] = "restore",
+    [MOVE_POINT] = "restore-point",
 };
 
 static void set_loss(json_t *json, uint64_t loss_ms)
@@ -54,10 +55,10 @@ static json_t *move_json(const struct api_request *request, const struct registr
     http_json_set_text(json, "from", move->from);
     http_json_set_text(json, "to", move->to);
     http_json_set_text(json, "phase", move_phase_to_string(move_is_mirror(move) ? MOVE_KEPT : move->phase));
-    http_json_set_text(json, "status", move->kind != MOVE_RESTORE ? status : "");
+    http_json_set_text(json, "status", !move_is_local(move) ? status : "");
     http_json_set_text(json, "reason", move_is_mirror(move) ? "" : move->reason);
     http_json_set_text(json, "kind", kinds[move->kind]);
-    if (move->kind == MOVE_RESTORE)
+    if (move_is_local(move))
         http_json_set_count(json, "restoreID", move->restore_id);
     if (move->trial.count > 0)
         json_object_set_new(json, "onTrial", json_true());

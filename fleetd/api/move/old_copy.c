@@ -165,6 +165,9 @@ static int go_on(struct home_request *work, struct err *err)
         return err_set(err, -ENOENT, "%s has no such move", work->unit);
     if (move_is_mirror(move) && !mirror_is_left(api_registry(request), move))
         return err_set(err, -EBUSY, "that is the present mirror of %s", work->unit);
+    if (move->kind == MOVE_POINT &&
+        registry_check_points(api_registry(request), &move->group, MOVE_PLAIN, err) < 0)
+        return -EBUSY;
     if (move->phase != MOVE_DONE && !move_is_mirror(move))
         return err_set(err, -EBUSY, "%s has not put its copy aside yet: try again later",
                        move_request_hostname(request, move_keeper(move)));

@@ -371,6 +371,7 @@ static int batch_propose(struct batch *batch, struct api_request *request)
 
     for (size_t i = 0; i < batch->count; i++) {
         struct item *item = &batch->items[i];
+        const struct unit_change *checked = &batch->changes.items[i];
         const bool defers = batch_defers(batch, item);
 
         if (item->hands_over)
@@ -379,13 +380,15 @@ static int batch_propose(struct batch *batch, struct api_request *request)
             count += fill_unchanged(item, &changes[count]);
             continue;
         }
-        if (!defers && api_change_becomes_global(item->before, item->requirements))
+        if (!defers && !checked->awaits_point && api_change_becomes_global(item->before, item->requirements))
             fill_release(item, &changes[count++]);
         if (item->stop)
             fill_stop(item, &changes[count++]);
         fill_change(batch, item, &changes[count++]);
         fill_scaling(batch, item, &changes[count - 1]);
         changes[count - 1].defers = defers;
+        changes[count - 1].begins_point = checked->begins_point;
+        changes[count - 1].forces_point = checked->begins_point && batch->changes.is_forced;
         if (batch_rolls(batch, item))
             fill_rollout(batch, item, &changes[count - 1]);
         if (!batch->dry_run)

@@ -83,7 +83,10 @@ void batch_find_successors(struct batch *batch)
     if (registry_level(batch->registry) < FEATURE_LEVEL_SUCCESSORS)
         return;
     for (struct item *old = batch->items; old < batch->items + batch->count; old++) {
-        struct item *new = old->destroy && old->may_hand_over ? find_successor(batch, old) : NULL;
+        struct item *new =
+            old->destroy && old->may_hand_over && !batch->changes.items[old - batch->items].awaits_point
+                ? find_successor(batch, old)
+                : NULL;
 
         old->hands_over = new != NULL &&hands_over(batch, old, new);
     }

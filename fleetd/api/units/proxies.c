@@ -6,11 +6,9 @@
 #include "base/alloc.h"
 #include "base/hostname.h"
 #include "base/network.h"
-#include "constraints/fit.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/discovery/routes.h"
-#include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
 #include "protocol/url_probe.h"
 #include "raftstore/registry/route_claims.h"
@@ -106,18 +104,6 @@ void proxies_check(const struct api_request *request, struct delivery *ret)
         delivery_note(ret, DELIVERY_PENDING, xstrdup("the route table is being updated"));
 }
 
-/* The plan has nothing on a lost machine, so this asks the unit's own rules. */
-static bool may_have_run(const struct registry *registry, const struct registry_unit *unit,
-                         const struct registry_machine *machine)
-{
-    _cleanup_(freep) struct plan_label *labels = xcalloc(machine->label_count, sizeof *labels);
-    const struct plan_machine facts = machine_facts_of(registry, machine, labels);
-
-    if (!unit->requirements->global)
-        return registry_copy_on(unit, machine->id) != NULL;
-    return unit->desired == UNIT_STATE_LAUNCHED && fit_has_metadata(&facts, unit->requirements);
-}
-
 static bool is_lost_entry_host(const struct api_request *request, const struct registry_machine *machine)
 {
     const struct registry_unit *unit;
@@ -125,7 +111,7 @@ static bool is_lost_entry_host(const struct api_request *request, const struct r
     if (!machine->registered || scheduler_machine_state(api_scheduler(request), machine->id) != MACHINE_LOST)
         return false;
     REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "")
-        if (may_have_run(api_registry(request), unit, machine))
+        if (routes_may_have_run(api_registry(request), unit, machine))
             return true;
     return false;
 }

@@ -12,9 +12,11 @@
 #include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/move/start_needs.h"
+#include "fleetd/scheduler/restore_points/driver.h"
 #include "fleetd/scheduler/state.h"
 #include "protocol/move_task.h"
 #include "raftstore/registry/homes/sharers.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define PROGRESS_MS       10000u
 #define TASK_MS           (10 * 60000u)
@@ -61,19 +63,30 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     if (reply != NULL && reply->json.len <= PROGRESS_SIZE_MAX)
         (void)http_json_parse_object(reply->json.data, reply->json.len, &json, NULL);
     mover_take_reply(asked->leader->scheduler, asked->request, reply != NULL ? NULL : why, progress_of(json));
+    points_take_reply(asked->leader->scheduler, asked->request, reply != NULL ? NULL : why);
     mirrors_take_reply(asked->leader->scheduler, asked->request, reply != NULL ? NULL : why,
                        progress_of(json));
 }
 
+static bool is_before_opening(const struct registry *registry, const struct registry_move *part)
+{
+    const struct registry_point *point = registry_point_over(registry, &part->group);
+
+    return point != NULL && !point->was_opened;
+}
+
 /* MoveTask.forces. For the sender of a round, it allows both hosts to give up a spare copy. For the receiver,
  * it demands a search for damage, because a switchover installs the copy (transfer/rounds/round.h).
- * For a look, it allows the previous copy in place of a damaged one. A kept copy is never exchanged. */
+ * For a look, it allows the previous copy in place of a damaged one. A kept copy is never exchanged.
+ * For an exchange, it says that no mirror has newer data than the restore point (transfer/point.h). */
 static bool forces(const struct leader *leader, const struct registry_move *move, enum move_task task)
 {
     const struct registry *registry = store_registry(leader->store);
 
     if (task == MOVE_TASK_SEND_ROUND)
         return switchover_round_is_ordinary(leader->scheduler, move);
+    if (task == MOVE_TASK_EXCHANGE_POINT)
+        return is_before_opening(registry, move);
     if (task == MOVE_TASK_LOOK)
         return move->phase == MOVE_MIRRORING;
     if (task != MOVE_TASK_RECEIVE_ROUND)
@@ -110,6 +123,8 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
         start_needs_find(registry, &move->group, true, &needs);
     task.needs = needs.items;
     task.n_needs = needs.count;
+    if (effect->move_task == MOVE_TASK_COPY_POINT)
+        timeout_ms = TRANSFER_MS;
     if (effect->move_task == MOVE_TASK_SEND_ROUND) {
         strlist_copy(&frozen, &move->group.units);
         sharers_add_frozen(registry, move->from, &move->group.directories, &frozen);

@@ -49,6 +49,8 @@ struct unit_change {
     /* What the checks have found. */
     struct strlist warnings;
     struct strlist absent_data; /* Those of 'expected_data' that no machine has. */
+    bool awaits_point;          /* Its application is updated in one stop. */
+    bool begins_point;          /* It is the change that asks for that. */
     bool affects_others;        /* A warning is about a unit of another application. */
     bool misses_data;           /* It may start without data that a machine has, and names no machine. */
     bool lacks_service_network; /* The names of its Needs= cannot resolve in its container. */
@@ -86,6 +88,7 @@ struct unit_changes {
     const struct scheduler *scheduler;
     uint64_t wall_ms;
     bool is_forced;        /* The user has given --force. */
+    bool returns_data;     /* The rollback takes the data back, too. */
     bool expects_machines; /* The client may join further machines afterwards. */
     /* Returns false if the machines have not been asked for the credential yet. NULL: they are never asked.
      */

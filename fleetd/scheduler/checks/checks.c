@@ -24,8 +24,13 @@
 static const struct check checks[] = {
     /* name              each                    all                     POST    PUT     rollback automatic stored */
     {"open-move",        check_open_move,        NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
-    /* These three compare a revision with what has happened since, and a new file has no past.
+    {"open-point",       check_open_point,       NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    /* A rollback makes no restore point, which would displace the one that it may need. */
+    {"restore-point",    NULL,                   check_restore_point,   {FORCE,  REFUSE, SKIP,   SKIP,   SKIP}},
+    {"point-reach",      NULL,                   check_point_reach,     {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
+    /* These four compare a revision with what has happened since, and a new file has no past.
      * "absent-data" includes "moved-data". */
+    {"migrated-data",    check_migrated_data,    NULL,                  {SKIP,   SKIP,   FORCE,  REFUSE, SKIP}},
     {"moved-data",       check_moved_data,       NULL,                  {SKIP,   SKIP,   REFUSE, SKIP,   SKIP}},
     {"absent-data",      check_absent_data,      NULL,                  {SKIP,   SKIP,   WARN,   REFUSE, SKIP}},
     {"stays-sticky",     check_stays_sticky,     NULL,                  {SKIP,   SKIP,   WARN,   SKIP,   SKIP}},

@@ -49,7 +49,7 @@ static bool has_moved_away(const struct registry *registry, const struct registr
 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
-            if (move->id > since && move->kind != MOVE_RESTORE &&
+            if (move->id > since && !move_is_local(move) &&
                 (move->phase == MOVE_RETIRING || move->phase == MOVE_DONE) &&
                 strlist_has(&move->group.units, home->unit))
                 return !streq(move->from, home->machine_id);

@@ -42,6 +42,9 @@ check_all check_missing_needs;
 /* places.c */
 check_each check_spare_machine, check_replication, check_machines, check_in_place, check_shared_port;
 check_all check_capacity, check_global_ports, check_overfills;
+/* restore_points.c */
+check_each check_open_point, check_migrated_data;
+check_all check_restore_point, check_point_reach;
 /* rollbacks.c */
 check_each check_other_data, check_other_form, check_lost_additions;
 /* takeovers.c */

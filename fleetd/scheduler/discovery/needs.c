@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define AWAITED_MAX 256u /* Units in a search along Needs=. */
 
@@ -26,7 +27,8 @@ static bool is_over(const struct scheduler *scheduler, const struct service_unit
 }
 
 /* The unit whose rollout replaces a healthy revision of the service's units; NULL: none. 'since' is the
- * registry's version at the beginning of that rollout; 0: any. */
+ * registry's version at the beginning of that rollout; 0: any. In one stop, all units are updated before any
+ * starts. */
 static const char *find_update(const struct scheduler *scheduler, const struct service *service,
                                uint64_t since)
 {
@@ -42,6 +44,7 @@ static const char *find_update(const struct scheduler *scheduler, const struct s
         const struct registry_revision *rollout = root != NULL ? registry_rollout(root) : NULL;
 
         if (rollout != NULL && rollout->state == ROLLOUT_RUNNING && (since == 0 || rollout->since == since) &&
+            registry_open_point_of(scheduler->registry, root->name) == NULL &&
             registry_revision_before(root) != NULL)
             return root->name;
     }
@@ -265,12 +268,13 @@ void scheduler_mark_awaited(struct scheduler *scheduler, const struct registry_u
 
 /* ---- stopping ---- */
 
-/* Whether the unit is to be stopped for good, and not only to be moved. */
+/* Whether the unit is to be stopped for good or with its application, and not only to be moved. */
 static bool is_to_stop(const struct scheduler *scheduler, const char *name)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
 
-    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED;
+    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
+           registry_holding_point(scheduler->registry, unit, NULL) != NULL;
 }
 
 /* Whether the host runs the unit because of the cluster, or still carries out the stop. */

@@ -474,13 +474,9 @@ static bool is_closed(const struct registry *registry, const struct service_rule
                       const struct announced_port *port)
 {
     const uint64_t setting = registry_setting_number(registry, SETTING_PRIVATE_PORTS);
-    const enum port_closing closing =
-        privacy_of_port(CONTAINER_OF(rules, struct requirements, service), port);
 
-    if (closing == PORT_CLOSES_ALWAYS)
-        return true;
-    return closing == PORT_CLOSES_PLAIN ? setting == PRIVATE_PORTS_ALL
-                                        : closing == PORT_CLOSES_PUBLISHED && setting != PRIVATE_PORTS_NO;
+    return privacy_closes(CONTAINER_OF(rules, struct requirements, service), port,
+                          setting != PRIVATE_PORTS_NO, setting == PRIVATE_PORTS_ALL);
 }
 
 static void add_ports(const struct registry *registry, Fleet__ServiceInstance *instance, const char *service,

@@ -33,6 +33,7 @@ static const struct {
     [FAILOVER_OBSTACLE_UNFIT_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl cat %s"},
     [FAILOVER_OBSTACLE_MIRROR] = {FAILOVER_BLOCKED, 60000, NULL},
     [FAILOVER_OBSTACLE_LOSS] = {FAILOVER_BLOCKED, 15000, NULL},
+    [FAILOVER_OBSTACLE_UPDATE] = {.verdict = FAILOVER_BLOCKED}, /* The update has a problem of its own. */
     [FAILOVER_OBSTACLE_MIGRATION] = {FAILOVER_BLOCKED, 90000,
                                      "fleetctl list-rollouts"}, /* The default TimeoutStartSec=. */
 };
@@ -288,6 +289,9 @@ static void find_obstacles(struct inquiry *q, const char *unit)
         return;
     }
     q->rules = move_group_mirror_rules(registry, &q->group);
+    if (registry_check_points(registry, &q->group, q->asker == BY_USER ? MOVE_TAKEOVER : MOVE_FAILOVER,
+                              &err) < 0)
+        OBJECT(q, FAILOVER_OBSTACLE_UPDATE, "%s", err.text);
     if (q->asker != BY_USER)
         judge_permission(q);
     judge_writers(q);

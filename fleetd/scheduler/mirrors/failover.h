@@ -24,6 +24,7 @@ enum failover_obstacle {
     FAILOVER_OBSTACLE_UNFIT_WRITER, /* No restart can give that unit a lease. */
     FAILOVER_OBSTACLE_MIRROR,
     FAILOVER_OBSTACLE_LOSS,
+    FAILOVER_OBSTACLE_UPDATE, /* Its application is being updated in one stop. */
     FAILOVER_OBSTACLE_MIGRATION,
 };
 

@@ -210,7 +210,9 @@ const char *mirror_awaited_by(const struct scheduler *scheduler, const char *uni
         const struct mirror_run *run =
             mirror->phase == MOVE_MIRRORING ? mirror_run_find(scheduler, mirror) : NULL;
         const struct registry_unit *owner =
-            mirror_works(run) ? mirror_owner(scheduler->registry, mirror) : NULL;
+            mirror_works(run) && !mirror_is_paused(scheduler->registry, mirror)
+                ? mirror_owner(scheduler->registry, mirror)
+                : NULL;
         const uint64_t tag = owner != NULL && mirror_tag_concerns(scheduler->registry, mirror, unit)
                                  ? mirror_tag_now(scheduler, mirror, NULL)
                                  : 0;

@@ -14,7 +14,7 @@ static const char *describe(const struct registry_move *move)
         return move->is_newer ? "a copy that is newer than the data with which the unit has started"
                               : "the copy of an earlier mirror, which may have data that the home lacks";
     if (move->kind == MOVE_RESTORE)
-        return "the data that a restore has replaced";
+        return move->remark ?: "the data that a restore has replaced";
     return move_is_failover(move)
                ? "the data from before the failover, with the writes that the mirror lacked"
                : "the data that a kept copy has replaced";
@@ -89,7 +89,9 @@ static void add_other_copies(const struct scheduler *scheduler, const char *unit
                 !attempt_machine_is_removed(scheduler, move_keeper(move)))
                 strbuf_addf(&others, "%s.fleet-move-%" PRIu64 "-* on %s%s", count++ > 1 ? ", " : "",
                             move_work_id(move), scheduler_hostname(scheduler, move_keeper(move)),
-                            move->kind == MOVE_RESTORE ? " (from before a restore)" : "");
+                            move->kind == MOVE_POINT                             ? " (a restore point)"
+                            : move->kind == MOVE_RESTORE && move->remark == NULL ? " (from before a restore)"
+                                                                                 : "");
     if (count == 1)
         return;
     list = xasprintf("; clean deletes all %zu copies (--dry-run lists them), so look also at %s", count,
@@ -137,7 +139,7 @@ static char *add_remedy(const struct scheduler *scheduler, const struct registry
                     revert, clean);
         return TAKE_PTR(revert);
     }
-    if (best->kind == MOVE_RESTORE)
+    if (best->kind == MOVE_RESTORE && best->remark == NULL)
         strbuf_addf(reason, "to return to it: %s --undo=%" PRIu64 "; or ", restore, best->restore_id);
     strbuf_add(reason, "save what you need from it, and delete it");
     return NULL;

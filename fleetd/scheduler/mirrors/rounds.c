@@ -218,6 +218,8 @@ static enum mirror_job due_job(struct attempt_step s, struct mirror_run *run, ui
         return s.scheduler->now_ms >= run->look_ms ? MIRROR_LOOK : MIRROR_IDLE;
     if (move != NULL)
         return responds && move->kind == MOVE_SWITCHOVER ? due_last_round(s, run) : MIRROR_IDLE;
+    if (mirror_is_paused(s.scheduler->registry, s.move))
+        return MIRROR_IDLE;
     if (needs_examination(s, run))
         return MIRROR_EXAMINE;
     if (!responds || owner == NULL)
@@ -338,6 +340,12 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
 
     run->waiting_ms = 0;
     follow_units(s, run);
+    /* The tasks of a restore point end a round on its home, which is no failure of the mirror. */
+    if (run->job == MIRROR_ROUND && mirror_is_paused(scheduler->registry, mirror)) {
+        end_job(run);
+        run->copy.is_current = false;
+        run->round_ms = 0;
+    }
     /* The move's tasks end those of the mirror, and must not be ended by them. */
     if (move != NULL && !awaits_last_round && (!move_is_failover(move) || run->job == MIRROR_ROUND)) {
         end_job(run);

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define SLOW_ROUND_MS (10 * 60000u)
 
@@ -63,6 +64,13 @@ const struct registry_unit *mirror_owner(const struct registry *registry, const 
 }
 
 /* A move to the mirror borrows its spare slot, and in the end gives the old home's data to it. */
+bool mirror_is_paused(const struct registry *registry, const struct registry_move *mirror)
+{
+    const struct registry_point *point = registry_point_over(registry, &mirror->group);
+
+    return point != NULL && point_pauses_mirrors(point);
+}
+
 const struct registry_move *mirror_busy_move(const struct registry *registry,
                                              const struct registry_move *mirror)
 {

@@ -123,3 +123,6 @@ bool mirror_has_launched_unit(const struct registry *registry, const struct move
 bool mirror_can_examine(const struct registry *registry, const struct registry_move *mirror);
 /* Also one that an earlier leader has recorded. */
 bool mirror_unit_has_problem(const struct scheduler *scheduler, const char *unit, enum problem_kind kind);
+
+/* Whether the data may have half of an update, so that no round may copy it (restore_points/driver.h). */
+bool mirror_is_paused(const struct registry *registry, const struct registry_move *mirror);

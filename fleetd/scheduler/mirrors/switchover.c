@@ -30,6 +30,7 @@ static bool is_wanted(const struct scheduler *scheduler, const struct registry_m
            !scheduler->placing.off && !scheduler->brakes.shutdown &&
            registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
            mirror_owner(scheduler->registry, mirror) != NULL &&
+           !mirror_is_paused(scheduler->registry, mirror) &&
            mirror_has_launched_unit(scheduler->registry, &mirror->group) &&
            attempt_can_ask(scheduler, mirror->to) &&
            !scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, mirror->to));
@@ -89,7 +90,8 @@ static bool stays_on_stopping_home(const struct scheduler *scheduler, const stru
     const struct host *home = host_find(scheduler->hosts, mirror->from);
 
     return home != NULL && home->awaits_last_rounds && mirror->phase == MOVE_MIRRORING &&
-           mirror_busy_move(scheduler->registry, mirror) == NULL;
+           mirror_busy_move(scheduler->registry, mirror) == NULL &&
+           !mirror_is_paused(scheduler->registry, mirror);
 }
 
 void switchover_review(struct scheduler *scheduler, const struct registry_move *mirror,

@@ -30,6 +30,7 @@ struct findings {
     size_t count, capacity;
     /* The unit suffers only from the absence of this machine, whose problem lists it; NULL: it does not. */
     const char *absent_machine;
+    bool is_suspended;        /* The unit is part of a planned stop, so no problem of it ends. */
     bool depends_on_time;     /* A later search may find more, although nothing has changed. */
     size_t machines_examined; /* What the search has cost. */
 };

@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/problems/notices.h"
 #include "fleetd/scheduler/problems/outage_causes.h"
 #include "fleetd/scheduler/problems/subjects.h"
+#include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/urls/responses.h"
 #include "raftstore/registry/sites.h"
 
@@ -155,7 +156,8 @@ void outages_find(const struct scheduler *scheduler, const char *name, struct fi
     bool is_unknown = false;
 
     if (publisher == NULL || registry_wanted_requirements(publisher)->publish.count == 0 ||
-        urls_publisher(registry, publisher) != publisher || !is_started(registry, publisher))
+        urls_publisher(registry, publisher) != publisher || !is_started(registry, publisher) ||
+        point_excuses_outage(scheduler, publisher))
         return;
     rules = &registry_wanted_requirements(publisher)->publish;
     for (size_t i = 0; i < publish_own_count(rules); i++) {

@@ -132,7 +132,8 @@ static void end_others(struct scheduler *scheduler, struct subject *subject, con
             tracked->is_found = false;
             continue;
         }
-        if (tracked->is_open && is_out_of_sight(scheduler, subject, findings, problem))
+        if (tracked->is_open &&
+            (findings->is_suspended || is_out_of_sight(scheduler, subject, findings, problem)))
             continue;
         if (tracked->is_open)
             scheduler_problem_ends(scheduler, problem_kind_row(problem->kind)->name, problem->unit,

@@ -24,6 +24,7 @@
 #include "fleetd/scheduler/problems/overdue_runs.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/reboots/instances.h"
+#include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/urls/served_sites.h"
 #include "raftstore/registry/contents.h"
@@ -43,18 +44,21 @@ static void find_stuck_rollout(const struct scheduler *scheduler, const struct r
                                struct findings *out)
 {
     const struct registry_revision *rollout = stuck_rollout(unit);
-    _cleanup_(freep) char *reason = NULL, *argument = NULL;
+    _cleanup_(freep) char *reason = NULL, *argument = NULL, *way_back = NULL;
     struct finding *finding;
 
     if (rollout == NULL)
         return;
     argument = release_rollback_argument(scheduler->registry, unit);
+    way_back = release_way_back_for_data(scheduler->registry, unit);
     reason = scheduler_pause_text(scheduler, unit->name, rollout->reason);
     finding = findings_add(out, PROBLEM_ROLLOUT_STUCK, "",
                            xasprintf("revision %u is paused: %s", rollout->number, reason));
     finding->since_wall_ms = rollout->changed_wall_ms;
     if (scheduler_pause_outlook(scheduler, unit->name) == PAUSE_CAUSE_GONE)
         finding->advice = problem_advice("fleetctl resume %s", unit->name);
+    else if (way_back != NULL)
+        finding->advice = TAKE_PTR(way_back);
     else if (registry_revision_before(unit) == NULL) /* There is nothing to roll back to. */
         finding->advice = problem_kind_advice(PROBLEM_UNIT_FAILED, unit->name);
     else
@@ -742,6 +746,8 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
 
+    if (unit != NULL && point_find_problems(scheduler, unit, out))
+        return;
     if (unit != NULL) {
         find_stuck_rollout(scheduler, unit, out);
         find_failed_run(scheduler, unit, out);
@@ -769,7 +775,7 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
         scheduler_find_dispute(scheduler, unit, NULL) || find_missing_value(scheduler, unit, NULL) ||
         problems_find_legacy(scheduler->registry, unit, NULL) || mirror_find_problems(scheduler, unit, NULL))
         return false;
-    if (sites_find_lost_page(scheduler, unit, NULL))
+    if (sites_find_lost_page(scheduler, unit, NULL) || point_find_problems(scheduler, unit, NULL))
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;

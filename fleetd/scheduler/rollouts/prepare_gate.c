@@ -29,7 +29,7 @@ static bool lists_equal(const struct strlist *a, const struct strlist *b)
     return a->count == b->count;
 }
 
-static bool selects_same_machines(const struct requirements *a, const struct requirements *b)
+bool rollout_selects_same_machines(const struct requirements *a, const struct requirements *b)
 {
     if (a->has_machine_id != b->has_machine_id || a->metadata_count != b->metadata_count ||
         (a->has_machine_id && !streq(a->machine_id, b->machine_id)))
@@ -75,7 +75,7 @@ static const struct host *find_host(const struct review *r, const struct rollout
     if (has_older_podman(registry_machine(r->scheduler->registry, unit->target), next->quadlet))
         return NULL;
     return !r->view->policy.start_first && !registry_in_handover(unit) &&
-                   selects_same_machines(unit->requirements, next)
+                   rollout_selects_same_machines(unit->requirements, next)
                ? host
                : NULL;
 }

@@ -18,3 +18,6 @@ void rollout_pull_ahead(const struct review *r, const struct rollout_step *step,
 
 /* Asks the remaining machines when it is time, and ends the requests that the rollout no longer needs. */
 void rollout_review_requests(const struct review *r);
+
+/* Whether a machine that runs a revision with the requirements 'a' also suits those of the next one. */
+bool rollout_selects_same_machines(const struct requirements *a, const struct requirements *b);

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/drains/kept_copy.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/rollouts/agenda.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
@@ -33,6 +34,7 @@
 #include "fleetd/scheduler/urls/verdict.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/replicas.h"
 
 /* The estimated size that one ChangeRollouts command may have before the steps of another rollout are left to
@@ -468,6 +470,11 @@ static void go_back(const struct review *r, const char *failure, struct steps *s
     _cleanup_(release_rest_done) struct release_rest rest = {0};
     _cleanup_(freep) char *obstacle = NULL, *reason = NULL;
 
+    /* The application returns as a whole. */
+    if (registry_open_point_of(r->scheduler->registry, r->unit->name) != NULL) {
+        pause_rollout(r, steps, failure);
+        return;
+    }
     strlist_add(&group.names, r->unit->name);
     scheduler_rollback_group(r->scheduler, true, &group);
     obstacle = rollback_obstacle(r, &group, steps);
@@ -529,10 +536,11 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
         add_news(r, LOG_INFO, missed, "is rolled out");
         break;
     case ROLLOUT_PAUSES:
+        missed = release_explain_failure(r->scheduler->registry, r->unit, step->reason);
         if (step->canary)
             add_pause(r, steps, step->reason);
         else
-            pause_rollout(r, steps, step->reason);
+            pause_rollout(r, steps, step->halted ? step->reason : missed);
         break;
     case ROLLOUT_GOES_BACK: go_back(r, step->reason, steps); break;
     }
@@ -820,19 +828,30 @@ static void wait_for_request(const struct review *r)
     review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
 }
 
+static void wait_for_point(const struct review *r, const struct registry_point *point)
+{
+    restart_deadline(r);
+    free(r->view->waits_for);
+    r->view->waits_for = point_describe(r->scheduler, point);
+}
+
 static void take_step(struct review *r, struct steps *steps)
 {
     const bool may_step = !r->scheduler->proposals[PROPOSAL_ROLLOUTS].in_flight && steps->bytes < STEPS_BYTES;
 
+    const struct registry_point *point = registry_open_point_of(r->scheduler->registry, r->unit->name);
     const size_t before = steps->body.n_changes;
 
     note_numbers(r);
     note_outlook(r);
-    rollout_review_requests(r);
+    if (point == NULL)
+        rollout_review_requests(r);
     if (registry_is_growing(r->scheduler->registry) || name_set_count(&r->scheduler->rollouts->postponed) > 0)
         review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
     else if (urls_before_is_due(r))
         note_urls(r, may_step, steps);
+    else if (point != NULL && point_gates_rollouts(point))
+        wait_for_point(r, point);
     else if (request_asks_urls(r))
         wait_for_request(r);
     else if (r->rollout->state == ROLLOUT_RUNNING && may_step && r->rollout->deferred)

@@ -8,6 +8,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/urls/responses.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "raftstore/registry/served_ports.h"
 #include "raftstore/registry/sites.h"
 #include "units/health/visit.h"
@@ -24,10 +25,19 @@ struct evidence {
     bool is_replaced;    /* A copy has the new revision already. */
 };
 
+/* A revision that waits for a restore point must ask now, because its old copies stop before it takes effect.
+ */
+static bool is_too_early(const struct review *r)
+{
+    const struct registry_point *point = registry_open_point_of(r->scheduler->registry, r->unit->name);
+
+    return point != NULL ? point_stops_units(point) : r->rollout->deferred;
+}
+
 bool urls_before_is_due(const struct review *r)
 {
     return r->rollout->url_stage == URLS_UNNOTED && r->rollout->state == ROLLOUT_RUNNING &&
-           !r->rollout->deferred && registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED &&
+           !is_too_early(r) && registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED &&
            urls_publisher(r->scheduler->registry, r->unit) != NULL;
 }
 

@@ -103,7 +103,7 @@ static int run_service(const Fleet__HostRequest *request, struct unit_order orde
     order.unit_count = 1;
     order.kind = PROCESS_MOVE;
     order.until_ms = UINT64_MAX;
-    for (size_t i = 0; i < request->n_units && request->move->kind == MOVE_TASK_SEND_REST && r >= 0; i++)
+    for (size_t i = 0; i < request->n_units && move_task_needs_stop(request->move->kind) && r >= 0; i++)
         r = await_processes(bus, request->units[i], order.cancel_fd, err);
     return r < 0 ? r : unit_state_run(bus, order, err);
 }

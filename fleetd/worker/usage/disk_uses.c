@@ -14,7 +14,7 @@
 
 /* In the work directories of transfer/site.h. */
 #define MIRROR_COPIES "/.fleet-move-*/[01] /.fleet-move-*/shadow"
-#define KEPT_COPIES   "/.fleet-move-*/old /.fleet-move-*/displaced"
+#define KEPT_COPIES   "/.fleet-move-*/old /.fleet-move-*/displaced /.fleet-move-*/complete"
 
 /* Subvolumes and overlays of one disk share only its size. The files of an overlay may have another device
  * than their directories, so "du -x" would skip them. */

@@ -38,12 +38,14 @@ static int check_begin(const struct registry *registry, const Fleet__ChangeMove 
         return -EBUSY;
     if (command->undoes != 0 && (undone == NULL || undone->trial.count == 0))
         return err_set(err, -EBUSY, "the trial of %s has ended in the meantime", command->unit);
+    if (registry_check_points(registry, group, (enum move_kind)command->kind, err) < 0)
+        return -EBUSY;
     if (command->kind == MOVE_REVERT)
         return registry_check_revert(
             registry, group, kept != NULL && streq(move_keeper(kept), command->to) ? kept : NULL, err);
     if (command->kind == MOVE_PLAIN)
         return registry_check_new_move(registry, group, command->to, err);
-    if (command->kind == MOVE_TO_MIRROR || command->kind >= MOVE_KIND_COUNT || mirror == NULL ||
+    if (command->kind == MOVE_TO_MIRROR || command->kind >= MOVE_RESTORE || mirror == NULL ||
         !streq(mirror->to, command->to) ||
         !mirror_has_data(mirror, source_of(registry, group), &group->directories))
         return err_set(err, -EBUSY, "the mirror of %s has changed in the meantime", command->unit);

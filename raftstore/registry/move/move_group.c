@@ -169,8 +169,7 @@ static void add_earlier(const struct registry *registry, const struct move_group
     }
 }
 
-/* 'known' are the directories that exist. */
-static void set_directories(struct move_group *group, struct strlist *all, const struct strlist *known)
+void move_group_set_directories(struct move_group *group, struct strlist *all, const struct strlist *known)
 {
     _cleanup_(strlist_done) struct strlist optional = {0};
 
@@ -223,7 +222,7 @@ static int find_directories(const struct registry *registry, struct move_group *
     }
     if (check_data(registry, group, &all, err) < 0)
         return -EBUSY;
-    set_directories(group, &all, &known);
+    move_group_set_directories(group, &all, &known);
     if (group->units.count > TIED_MAX || group->directories.count > HOME_DATA_MAX)
         return err_set(err, -EBUSY, "more than %u units or %u directories would move together: " BY_HAND,
                        TIED_MAX, HOME_DATA_MAX);
@@ -283,7 +282,7 @@ static void find_present_directories(const struct registry *registry, struct mov
         }
     }
     strlist_done(&group->directories);
-    set_directories(group, &all, &known);
+    move_group_set_directories(group, &all, &known);
 }
 
 void move_group_find_writers(const struct registry *registry, const struct registry_home *home,

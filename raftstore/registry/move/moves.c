@@ -81,6 +81,9 @@ void registry_fill_move_query(const struct registry *registry, const struct regi
         task->mirror_id = move->mirror_id; /* In other phases, a round and the task would end each other. */
     /* A user may take over a copy from before the newest directory. */
     task->required_count = task->kind == MOVE_TASK_TAKE_OVER ? 0 : data->required_count;
+    /* The exchange may have ended in the history that a restore of the cluster has lost. */
+    if (task->kind == MOVE_TASK_EXCHANGE_POINT && move->is_restored)
+        task->required_count = 0;
     task->refuses_setuid = !move->allows_setuid && !registry_trusts_machine(registry, move->from);
     query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;
     query->move = task;
@@ -231,7 +234,7 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     if (registry_move(registry, message->id) != NULL || strlen(message->from) >= MACHINE_ID_SIZE ||
         strlen(message->to) >= MACHINE_ID_SIZE || message->phase >= MOVE_PHASE_COUNT ||
         message->phase == MOVE_FORGOTTEN || message->kind >= MOVE_KIND_COUNT || message->n_units == 0 ||
-        (message->kind == MOVE_RESTORE &&
+        ((message->kind == MOVE_RESTORE || message->kind == MOVE_POINT) &&
          (message->phase != MOVE_DONE || message->restore_id < RESTORE_ID_MIN)) ||
         (move_phase_is_of_mirror(message->phase) && message->required_count > message->n_directories))
         return err_set(err, -EBADMSG, "the snapshot has an invalid move of a unit");

@@ -12,7 +12,8 @@
  *      MIRRORING <--> REPLACED --> OBSOLETE --> FORGOTTEN
  *          '-------------+--> KEPT --(clean)--^
  *
- * A restore replaces the data without the leader's help, so its record begins in DONE. */
+ * A restore replaces the data without the leader's help, so its record begins in DONE. So does a part of a
+ * restore point, which has phases of its own. */
 #pragma once
 
 #include <inttypes.h>
@@ -56,6 +57,7 @@ enum move_kind {
     MOVE_SWITCHOVER, /* The source shuts down. The mirror gets a last round, and the two swap their roles. */
     MOVE_REVERT,     /* The target installs a copy that a failover or an earlier mirror has left there. */
     MOVE_RESTORE,    /* The target has installed other data, and the source keeps its own. They may be one. */
+    MOVE_POINT,      /* The home keeps a part of a restore point (restore_points/points.h). */
     MOVE_KIND_COUNT,
 };
 
@@ -89,13 +91,14 @@ struct registry_move {
     struct strlist trial;
     uint64_t digest; /* Of the data that a failover has installed; 0: unknown. */
     uint64_t undoes; /* Of a return: the move whose trial has failed; otherwise 0. */
-    char *remark;    /* For its event: the cause of a return, or the warning of a failover; NULL: none. */
-    bool is_newer;   /* Of a KEPT mirror: the home's data has gone back behind its copy. */
+    char *remark; /* For its event: the cause of a return, or the warning of a failover. Of a restore: what it
+                     keeps. Or NULL. */
+    bool is_newer; /* Of a KEPT mirror: the home's data has gone back behind its copy. */
     /* Of a mirror whose home is lost: its copy lacks no migration from before that loss
      * (fleetd/scheduler/mirrors/tag.h); 0: no leader has found that. */
     uint64_t outage_tag;
-    /* Of a restore: the id that fleet-data has used. Of a mirror: that of the last restore on its home, or 0.
-     */
+    /* Of a restore or a restore point: the id of its work directories. Of a mirror: a number that changes
+     * whenever one of these outdates its copy, or 0. */
     uint64_t restore_id;
     struct registry_move *prev, *next;
 };
@@ -135,10 +138,16 @@ static inline bool move_has_kept_copy(const struct registry_move *move)
             (move_is_failover(move) || move->kind == MOVE_REVERT || move->kind == MOVE_RESTORE));
 }
 
+/* Whether it is only the record of a copy, and no data has moved with it. */
+static inline bool move_is_local(const struct registry_move *move)
+{
+    return move->kind == MOVE_RESTORE || move->kind == MOVE_POINT;
+}
+
 /* The id in the names of its work directories. */
 static inline uint64_t move_work_id(const struct registry_move *move)
 {
-    return move->kind == MOVE_RESTORE ? move->restore_id : move->id;
+    return move_is_local(move) ? move->restore_id : move->id;
 }
 
 /* The machine on which a move or a mirror leaves a copy. */
@@ -186,6 +195,8 @@ int move_group_find(const struct registry *registry, const char *name, struct mo
  * present revisions. Other data is left out. The home must be that of an existing sticky unit. */
 void move_group_find_writers(const struct registry *registry, const struct registry_home *home,
                              struct move_group *group);
+/* Sorts 'all', and takes the outermost directories. 'known' are those that exist. */
+void move_group_set_directories(struct move_group *group, struct strlist *all, const struct strlist *known);
 void move_group_done(struct move_group *group);
 /* -EBUSY: fleet cannot copy all data of a sticky unit with these rules. */
 int move_check_data(const char *unit, const struct state_rules *state, const char *remedy, struct err *err);
@@ -228,6 +239,9 @@ char *move_describe_loss(uint64_t loss_ms);
 /* -EBUSY: the machine cannot take the group's data, or a move of the group is in progress. */
 int registry_check_target(const struct registry *registry, const struct move_group *group, const char *to,
                           struct err *err);
+/* -EBUSY: the group's application is being updated in one stop, which such a move would tear apart. */
+int registry_check_points(const struct registry *registry, const struct move_group *group,
+                          enum move_kind kind, struct err *err);
 /* -EBUSY: the group cannot begin a move to this machine. */
 int registry_check_new_move(const struct registry *registry, const struct move_group *group, const char *to,
                             struct err *err);

@@ -135,6 +135,7 @@ int registry_apply_restore(struct registry *registry, const Fleet__ChangeMove *c
         command->kept_on_target ? command->to : registry_recorded_home(registry, command->unit)->machine_id;
     if (find_record(registry, command->unit, command->restore_id, keeper_id) != NULL)
         return 0;
+    registry_points_note_restore(registry, command->unit);
     if (!command->kept_on_target)
         note_installation(registry, command, keeper_id, &group);
     if (command->n_directories > 0)

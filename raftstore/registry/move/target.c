@@ -38,12 +38,31 @@ int registry_check_target(const struct registry *registry, const struct move_gro
     return registry_check_machine(registry, group, to, err);
 }
 
+/* Until the routes open, a mirror has the data from before the update. So it can stand in for a lost home in
+ * a return. */
+int registry_check_points(const struct registry *registry, const struct move_group *group,
+                          enum move_kind kind, struct err *err)
+{
+    const struct registry_point *point = registry_point_over(registry, group);
+    const char *name = point != NULL ? point_application_name(registry, point->set) : NULL;
+
+    if (point == NULL || point->phase == POINT_RESTARTING)
+        return 0;
+    if (kind == MOVE_TAKEOVER && point->phase == POINT_EXCHANGING && !point->was_opened)
+        return 0;
+    if (point_is_returning(point))
+        return err_set(err, -EBUSY, "%s/ is returning to its restore point: see fleetctl status %s/", name,
+                       name);
+    return err_set(err, -EBUSY, POINT_IS_BUSY, name, name);
+}
+
 int registry_check_new_move(const struct registry *registry, const struct move_group *group, const char *to,
                             struct err *err)
 {
     size_t count = 0;
 
-    if (move_group_check_complete(registry, group, err) < 0 ||
+    if (registry_check_points(registry, group, MOVE_PLAIN, err) < 0 ||
+        move_group_check_complete(registry, group, err) < 0 ||
         registry_check_target(registry, group, to, err) < 0)
         return -EBUSY;
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next, count++)

@@ -9,6 +9,7 @@
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/index.h"
 #include "raftstore/registry/releases/undo.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
@@ -58,4 +59,82 @@ char *release_rollback_argument(const struct registry *registry, const struct re
     if (registry_is_compose_service(registry, unit) && undo_has_misfit(registry, newest))
         return xstrdup(unit->name);
     return release_application_argument(registry, newest);
+}
+
+/* ---- data that a release may have migrated ---- */
+
+static bool has_home(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (registry_home_of(registry, instance) != NULL)
+            return true;
+    return false;
+}
+
+/* A unit without data may have migrated that of its database. */
+static bool is_beside_data(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *other;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    if (unit->set == 0)
+        return has_home(registry, unit);
+    registry_set_key(unit->set, id);
+    REGISTRY_FOREACH (other, registry, INDEX_SET, id)
+        if (has_home(registry, other))
+            return true;
+    return false;
+}
+
+static bool is_failed_rollback(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+
+    return rollout != NULL && rollout->back && is_beside_data(registry, unit) &&
+           registry_open_point_of(registry, unit->name) == NULL;
+}
+
+/* The point from before the release that has failed, or that a rollback has undone without its data. */
+static const struct registry_point *find_point(const struct registry *registry,
+                                               const struct registry_unit *unit)
+{
+    const struct registry_point *point = registry_kept_point(registry, unit->set, 0);
+
+    if (point != NULL && point->outcome == POINT_FAILED)
+        return point;
+    return is_failed_rollback(registry, unit) ? registry_crossed_point(registry, unit, registry_rollout(unit))
+                                              : NULL;
+}
+
+char *release_way_back_for_data(const struct registry *registry, const struct registry_unit *unit)
+{
+    const char *name = point_application_name(registry, unit->set);
+
+    if (find_point(registry, unit) != NULL)
+        return xasprintf("fleetctl rollback --with-state %s/", name);
+    if (!is_failed_rollback(registry, unit) || registry_rollout(unit)->failed.count == 0)
+        return NULL;
+    return xasprintf("fleetctl restore %s%s", unit->set != 0 ? name : unit->name, unit->set != 0 ? "/" : "");
+}
+
+char *release_explain_failure(const struct registry *registry, const struct registry_unit *unit,
+                              const char *failure)
+{
+    const char *name = point_application_name(registry, unit->set);
+
+    if (!is_failed_rollback(registry, unit))
+        return xstrdup(failure);
+    if (find_point(registry, unit) != NULL)
+        return xasprintf(
+            "%s; the newer revision may have migrated the data: fleetctl rollback --with-state %s/ "
+            "takes that back, too",
+            failure, name);
+    return xasprintf("%s; the newer revision may have migrated the data: fleetctl restore brings back a "
+                     "backup%s",
+                     failure,
+                     unit->requirements->point.is_wanted
+                         ? ""
+                         : ", and with RollbackWithState=yes the data returns by itself");
 }

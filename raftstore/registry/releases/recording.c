@@ -96,7 +96,25 @@ int registry_releases_check_undo(struct registry *registry, const Fleet__Release
 
 /* ---- at its end ---- */
 
-static struct origin origin_of(const Fleet__Command *command)
+/* Only a user's return makes a release. */
+static void describe_return(const struct registry *registry, const struct registry_point *point,
+                            struct origin *origin)
+{
+    const struct release_list *list;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(point->set, id);
+    list = registry_releases(registry, id);
+    origin->user = point->user;
+    origin->message = point->outcome == POINT_ABORTED ? "" : "with its data";
+    origin->note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_UNDO;
+    origin->note.set = point->set;
+    origin->note.returns_to = point->release - 1;
+    origin->note.undoes =
+        list != NULL && release_list_newest(list)->number == point->release ? point->release : 0;
+}
+
+static struct origin origin_of(const struct registry *registry, const Fleet__Command *command)
 {
     struct origin origin = {.user = "", .message = "", .note = FLEET__RELEASE_NOTE__INIT};
     const Fleet__ReleaseNote *note = NULL;
@@ -110,19 +128,22 @@ static struct origin origin_of(const Fleet__Command *command)
         origin.message = command->change_rollouts->message;
         origin.note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_ROLLBACK;
         note = command->change_rollouts->release;
+    } else if (command->body_case == FLEET__COMMAND__BODY_CHANGE_POINT) {
+        describe_return(registry, registry_point(registry, command->change_point->id), &origin);
     }
     if (note != NULL)
         origin.note = *note;
     return origin;
 }
 
-/* Only the application that registry_releases_check_undo() has checked gets the numbers of an undo. */
+/* Only the application of a return, or that registry_releases_check_undo() has checked, gets the numbers of
+ * an undo. */
 static Fleet__ReleaseNote note_for(const Fleet__Command *command, const struct origin *origin, uint64_t set)
 {
     Fleet__ReleaseNote note = origin->note;
     const bool is_undo = note.kind == FLEET__RELEASE_KIND__RELEASE_KIND_UNDO;
 
-    if (is_undo && command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS && note.set == set)
+    if (is_undo && command->body_case != FLEET__COMMAND__BODY_CHANGE_UNITS && note.set == set)
         return note;
     if (is_undo)
         note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_ROLLBACK;
@@ -153,7 +174,7 @@ static bool continues(const struct registry *registry, const struct registry_rel
 static struct registry_release *open_release(struct registry *registry, const Fleet__Command *command,
                                              uint64_t set, struct name_set *opened)
 {
-    const struct origin origin = origin_of(command);
+    const struct origin origin = origin_of(registry, command);
     const Fleet__ReleaseNote note = note_for(command, &origin, set);
     const struct release_list *list;
     struct registry_release *release;

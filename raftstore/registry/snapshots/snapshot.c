@@ -42,6 +42,7 @@ static const struct section {
     {RECORD_KIND(LOST_USE), COUNT(lost_uses), registry_write_lost_uses, registry_restore_lost_use, true},
     {RECORD_KIND(SITE), COUNT(sites), registry_write_sites, registry_restore_site, true},
     {RECORD_KIND(RELEASE), COUNT(releases), registry_write_releases, registry_restore_release, true},
+    {RECORD_KIND(POINT), COUNT(points), registry_write_points, registry_restore_point, true},
 };
 
 static uint64_t *count_of(Fleet__SnapshotHeader *header, const struct section *section)

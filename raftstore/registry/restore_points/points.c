@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/restore_points/points.h"
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/name_set.h"
+#include "raftstore/registry/applications.h"
+#include "raftstore/registry/contents.h"
+#include "raftstore/registry/restore_points/store.h"
+#include "raftstore/registry/state.h"
+#include "units/name.h"
+
+/* ---- lookups ---- */
+
+const struct registry_point *registry_points(const struct registry *registry)
+{
+    return registry->points;
+}
+
+const struct registry_point *registry_open_points(const struct registry *registry)
+{
+    return registry->open_points;
+}
+
+const struct registry_point *registry_point(const struct registry *registry, uint64_t id)
+{
+    const struct registry_point *point;
+
+    LL_SEARCH_SCALAR(registry->points, point, id, id);
+    return point;
+}
+
+uint64_t registry_point_changes(const struct registry *registry)
+{
+    return registry->point_changes;
+}
+
+const struct registry_point *registry_open_point(const struct registry *registry, uint64_t set)
+{
+    const struct registry_point *point;
+
+    LL_SEARCH_SCALAR2(registry->open_points, point, set, set, open_next);
+    return point;
+}
+
+const struct registry_point *registry_open_point_of(const struct registry *registry, const char *unit)
+{
+    const struct registry_unit *member =
+        registry->open_points != NULL ? registry_application_member(registry, unit) : NULL;
+
+    return member != NULL ? registry_open_point(registry, member->set) : NULL;
+}
+
+const struct registry_point *registry_kept_point(const struct registry *registry, uint64_t set,
+                                                 unsigned release)
+{
+    const struct registry_point *newest = NULL;
+
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next)
+        if (point->set == set && point->phase == POINT_KEPT && (release == 0 || point->release == release))
+            newest = point;
+    return newest;
+}
+
+const struct registry_point *registry_point_over(const struct registry *registry,
+                                                 const struct move_group *group)
+{
+    const struct registry_point *point = NULL;
+
+    for (size_t i = 0; i < group->units.count && point == NULL; i++)
+        point = registry_open_point_of(registry, group->units.items[i]);
+    return point;
+}
+
+const char *point_application_name(const struct registry *registry, uint64_t set)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    const char *directory;
+
+    registry_set_key(set, id);
+    directory = registry_application_directory(registry, id);
+    return directory != NULL ? application_name(directory) : "APPLICATION";
+}
+
+/* ---- its units ---- */
+
+/* A replica has the entry of its template. */
+static const struct point_unit *entry_of(const struct registry *registry, const struct registry_point *point,
+                                         const struct registry_unit *unit)
+{
+    return name_map_get(&point->units, registry_history_owner(registry, unit)->name);
+}
+
+void point_add_instances(const struct registry *registry, uint64_t set, struct strlist *names)
+{
+    const struct registry_unit *member, *instance;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(set, id);
+    REGISTRY_FOREACH (member, registry, INDEX_SET, id) {
+        _cleanup_(freep) char *prefix = xstrndup(member->name, strcspn(member->name, "@") + 1);
+        struct ordered_cursor at = registry_index_seek(registry, INDEX_ALL, "", prefix);
+
+        if (!unit_name_is_template(member->name)) {
+            strlist_add(names, member->name);
+            continue;
+        }
+        while ((instance = ordered_next_pointer(&at)) != NULL && str_has_prefix(instance->name, prefix))
+            if (instance != member && registry_application_member(registry, instance->name) == member)
+                strlist_add(names, instance->name);
+    }
+}
+
+const struct registry_content *point_earlier_content(const struct registry *registry,
+                                                     const struct registry_point *point,
+                                                     const struct registry_unit *unit)
+{
+    const struct point_unit *entry = entry_of(registry, point, unit);
+
+    return entry != NULL && entry->hash[0] != '\0' ? registry_find_content(registry, unit, entry->hash)
+                                                   : NULL;
+}
+
+static bool publishes(const struct registry_unit *unit, const struct registry_content *content)
+{
+    return content != NULL && publish_own_count(&registry_requirements(unit, content)->publish) > 0;
+}
+
+void point_add_published(const struct registry *registry, const struct registry_point *point,
+                         struct strlist *services)
+{
+    const struct registry_unit *unit;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(point->set, id);
+    REGISTRY_FOREACH (unit, registry, INDEX_SET, id) {
+        _cleanup_(freep) char *service = service_name_of(unit->name);
+
+        if (service == NULL || strlist_has(services, service))
+            continue;
+        if (publishes(unit, unit->content) || publishes(unit, registry_wanted_content(unit)) ||
+            publishes(unit, point_earlier_content(registry, point, unit)))
+            strlist_add(services, service);
+    }
+}
+
+/* ---- what it forbids ---- */
+
+/* An event could start the unit's old revision on the new data. */
+static bool is_left_behind(const struct registry_point *point, const struct registry_unit *member)
+{
+    const struct point_unit *entry = name_map_get(&point->units, member->name);
+
+    return entry != NULL && entry->is_changed && registry_is_deferred(member) &&
+           streq(member->content->hash, entry->hash);
+}
+
+static bool holds_member(const struct registry_point *point, const struct registry_unit *member)
+{
+    const struct point_unit *entry = name_map_get(&point->units, member->name);
+
+    if (point_stops_units(point))
+        return true;
+    if (point_precedes_trial(point))
+        return entry != NULL && entry->is_waiting;
+    return point->phase == POINT_TRYING && is_left_behind(point, member);
+}
+
+/* A unit of another application may have been created since the update has begun. */
+static bool holds_outsider(const struct registry *registry, const struct registry_point *point,
+                           const struct registry_unit *unit, const char *machine_id)
+{
+    if (!point_pauses_mirrors(point) || unit->requirements->global ||
+        unit->requirements->state.used.count == 0)
+        return false;
+    for (size_t i = 0; i < point->part_count; i++) {
+        const struct registry_move *part = point_part(registry, point, i);
+
+        if (part != NULL && streq(part->from, machine_id) && move_group_is_used_by(&part->group, unit))
+            return true;
+    }
+    return false;
+}
+
+const struct registry_point *registry_holding_point(const struct registry *registry,
+                                                    const struct registry_unit *unit, const char *machine_id)
+{
+    const struct registry_unit *member;
+    const struct registry_point *point;
+
+    if (registry->points == NULL)
+        return NULL;
+    member = unit->set != 0 ? unit : registry_application_member(registry, unit->name);
+    for (point = registry->open_points; point != NULL; point = point->open_next) {
+        if (point->set == member->set && holds_member(point, member))
+            return point;
+        if (point->set != member->set && machine_id != NULL &&
+            holds_outsider(registry, point, unit, machine_id))
+            return point;
+    }
+    for (point = registry_is_deferred(member) ? registry->points : NULL; point != NULL; point = point->next)
+        if (point->set == member->set && point->outcome == POINT_FAILED && is_left_behind(point, member))
+            return point;
+    return NULL;
+}
+
+const struct registry_point *registry_crossed_point(const struct registry *registry,
+                                                    const struct registry_unit *unit,
+                                                    const struct registry_revision *to)
+{
+    const struct registry_point *crossed = NULL;
+
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
+        const struct point_unit *entry =
+            point->set == unit->set && point->phase == POINT_KEPT ? entry_of(registry, point, unit) : NULL;
+
+        if (entry != NULL && entry->is_changed &&
+            (to->number <= entry->revision || streq(to->content->hash, entry->hash)))
+            crossed = crossed ?: point;
+    }
+    return crossed;
+}
+
+bool registry_point_needs(const struct registry *registry, const struct registry_unit *unit,
+                          const struct registry_revision *revision)
+{
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
+        const struct point_unit *entry =
+            point->phase != POINT_ENDED ? name_map_get(&point->units, unit->name) : NULL;
+
+        if (entry != NULL && streq(entry->hash, revision->content->hash))
+            return revision == registry_revision_with(registry, unit, revision->content);
+    }
+    return false;
+}
+
+/* ---- changes ---- */
+
+struct registry_point *points_append(struct registry *registry, uint64_t id, enum point_phase phase)
+{
+    struct registry_point *point = NEW0(struct registry_point);
+
+    *point = (struct registry_point){.id = id,
+                                     .phase = phase,
+                                     .unit = xstrdup(""),
+                                     .reason = xstrdup(""),
+                                     .remark = xstrdup(""),
+                                     .leak = xstrdup(""),
+                                     .user = xstrdup("")};
+    registry->point_changes++;
+    DL_APPEND(registry->points, point);
+    if (point_is_open(point))
+        DL_APPEND2(registry->open_points, point, open_prev, open_next);
+    return point;
+}
+
+void points_forget(struct registry *registry, struct registry_point *point)
+{
+    if (point_is_open(point))
+        DL_DELETE2(registry->open_points, point, open_prev, open_next);
+    registry->route_changes += point_closes_routes(point);
+    registry->point_changes++;
+    DL_DELETE(registry->points, point);
+    name_map_done(&point->units, NULL);
+    free(point->parts);
+    free(point->unit);
+    free(point->reason);
+    free(point->remark);
+    free(point->leak);
+    free(point->user);
+    free(point);
+}
+
+static void report_units(struct registry *registry, const struct registry_point *point)
+{
+    const struct registry_unit *unit;
+
+    registry_index_changes(registry);
+    point_add_instances(registry, point->set, &registry->changes.units);
+    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units)
+        if (unit_name_is_template(name_map_name(entry)))
+            strlist_add(&registry->changes.units, name_map_name(entry));
+    for (size_t i = 0; i < point->part_count; i++) {
+        const struct registry_move *part = registry_move(registry, point->parts[i]);
+
+        REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, part != NULL ? part->from : "")
+            if (part != NULL && move_group_is_used_by(&part->group, unit))
+                strlist_add(&registry->changes.units, unit->name);
+    }
+}
+
+/* A snapshot has only the order of all points, so the open ones must follow it. */
+static void relink_open(struct registry *registry)
+{
+    struct registry_point *point;
+
+    registry->open_points = NULL;
+    DL_FOREACH (registry->points, point)
+        if (point_is_open(point))
+            DL_APPEND2(registry->open_points, point, open_prev, open_next);
+}
+
+void points_move(struct registry *registry, struct registry_point *point, enum point_phase phase)
+{
+    const bool was_closed = point_closes_routes(point);
+
+    assert(point_may_move(point->phase, phase));
+    point->phase = phase;
+    registry->point_changes++;
+    relink_open(registry);
+    registry->route_changes += was_closed != point_closes_routes(point);
+    report_units(registry, point);
+}
+
+void registry_points_clear(struct registry *registry)
+{
+    while (registry->points != NULL)
+        points_forget(registry, registry->points);
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the sources of the restore points share. */
+#pragma once
+
+#include "raftstore/registry/restore_points/points.h"
+
+/* ---- points.c ---- */
+
+/* Appends a point in this phase, with empty texts. */
+struct registry_point *points_append(struct registry *registry, uint64_t id, enum point_phase phase);
+void points_forget(struct registry *registry, struct registry_point *point);
+/* The only way into another phase. It reports all units that the phase concerns. */
+void points_move(struct registry *registry, struct registry_point *point, enum point_phase phase);
+
+/* ---- parts.c ---- */
+
+/* Each part takes a version of the registry. Fails as point_check_data() does. */
+int parts_make(struct registry *registry, struct registry_point *point, struct err *err);
+/* From now on their tasks end the rounds of their mirrors, or no longer do. */
+void parts_join_mirrors(struct registry *registry, const struct registry_point *point, bool joins);
+/* No copy that a mirror has by now fits the revisions. */
+void parts_outdate_mirrors(struct registry *registry, const struct registry_point *point);
+/* The copies are in place. Each part becomes the record of the data that it has replaced. */
+void parts_keep_replaced(struct registry *registry, struct registry_point *point);
+/* Forgets the part with this id, and those that 'clean' has deleted. */
+void parts_forget(struct registry *registry, struct registry_point *point, uint64_t id);
+
+/* ---- versions.c: the application changes between its two versions ---- */
+
+void versions_start_new(struct registry *registry, struct registry_point *point);
+void versions_start_old(struct registry *registry, struct registry_point *point);
+/* The new revisions have never run. */
+void versions_take_back(struct registry *registry, struct registry_point *point);
+/* The new revisions go on as ordinary rollouts. */
+void versions_release(struct registry *registry, struct registry_point *point);
+void versions_destroy_removed(struct registry *registry, const struct registry_point *point);
