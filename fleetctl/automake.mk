@@ -227,6 +227,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/releases/statement.c fleetctl/releases/statement.h \
 	fleetctl/releases/summary.c fleetctl/releases/summary.h \
 	fleetctl/releases/undo.c fleetctl/releases/undo.h \
+	fleetctl/restore_points/follow.c fleetctl/restore_points/follow.h \
+	fleetctl/restore_points/words.c fleetctl/restore_points/words.h \
 	fleetctl/run/check.c fleetctl/run/check.h \
 	fleetctl/run/container.c fleetctl/run/container.h \
 	fleetctl/run/follow.c fleetctl/run/follow.h \

@@ -232,6 +232,8 @@ static const struct row {
      .variant = "remove-machine"},
     {"force", 0, BOOL, FIELD(force), NULL, "roll back although a unit gets other data",
      .variant = "rollback"},
+    {"with-state", 0, BOOL, FIELD(with_state), NULL, "also take the data back to the restore point",
+     .variant = "rollback"},
     {"force", 0, BOOL, FIELD(force), NULL, "continue without the unreachable machines",
      .variant = "rotate-authority"},
     {"force", 0, BOOL, FIELD(force), NULL,

@@ -151,7 +151,7 @@ struct ctl_options {
     struct setup_options setup;
     char *severity; /* This and the next one: for notify. */
     bool clear;
-    bool with_state;                          /* For drain. */
+    bool with_state;                          /* For drain and rollback. */
     const char *kept;                         /* For move. */
     bool empty, copied, mirror, allow_setuid; /* For move. */
     char *what;                               /* For clean; NULL: not given. */

@@ -346,13 +346,14 @@ const struct verb verbs[] = {
     {"rollback", VERBS_UPDATES, "APP/|UNIT|PATTERN...", "Undo a release, or roll units back",
      "For an application, such as shop/, undoes its newest release, and changes no other unit. A second "
      "rollback goes "
-     "further back. Jobs do not run again, and data stays as it is. \"list-releases\" lists the releases. "
+     "further back. Jobs do not run again, and data stays as it is, unless --with-state returns to a restore "
+     "point (RollbackWithState=). \"list-releases\" lists the releases. "
      "Any other "
      "unit gets its last healthy revision, or the one given with --to; \"history\" lists the revisions. Each "
      "unit changes by a rolling update that follows its Update* options.",
      1, ANY, "No units given",
-     "release to dry-run force:rollback message label no-block deadline full output", .run = verb_rollback,
-     .use = APPLICATION_STOP, .examples = {"rollback shop/", "rollback --to=3 web@"}},
+     "release to with-state:rollback dry-run force:rollback message label no-block deadline full output",
+     .run = verb_rollback, .use = APPLICATION_STOP, .examples = {"rollback shop/", "rollback --to=3 web@"}},
     {"rotate-authority", VERBS_CLUSTER, "", "Replace the cluster's certificate authority",
      "All machines first trust the new certificate authority (CA), then get certificates from it, and then "
      "stop trusting the old CA. Members stay connected. Connections with a certificate that was forged with "

@@ -196,6 +196,7 @@ int apply_outcome_sort(struct goals *goals, const struct apply_files *files, con
             goals_add(goals, ctl_api_flag(unit, "handsOver") ? GOAL_SUCCEEDED : GOAL_DESTROYED, name);
             continue;
         }
+        point_followers_add(&goals->points, unit);
         summaries_add(&goals->summaries, ctl_api_text(unit, "application"),
                       ctl_api_text(unit, "applicationName"), ctl_api_number(unit, "releaseNumber"));
         print_additions(files, unit);

@@ -481,6 +481,9 @@ void apply_request_print_effect(const json_t *unit)
     const char *name = ctl_api_text(unit, "name");
     const json_int_t count = ctl_api_number(unit, "restarts");
 
+    if (json_object_get(unit, "stopsApplication") != NULL)
+        print_line("All of %s/ would be stopped for a restore point (RollbackWithState= of %s)",
+                   ctl_api_text(unit, "stopsApplication"), name);
     if (count > 0 && unit_name_is_template(name))
         print_line("Unit %s would be restarted (%" JSON_INTEGER_FORMAT " %s)", name, count,
                    count == 1 ? "replica" : "replicas");

@@ -234,13 +234,14 @@ void change_warn_of_others(const json_t *replies)
 
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err)
 {
-    return change_post_with_files(api, units, NULL, generations, err);
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+
+    return change_post_with_files(api, units, NULL, generations, replies, err);
 }
 
 int change_post_with_files(struct ctl_api *api, const json_t *units, struct files_to_send *files,
-                           json_t *generations, struct err *err)
+                           json_t *generations, json_t *replies, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request c = {.units = units, .replies = replies, .files = files};
     const int r = change_send(api, &c, err);
 

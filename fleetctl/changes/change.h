@@ -43,9 +43,9 @@ void change_warn_of_others(const json_t *replies);
  * 'generations'. Fails like ctl_api_call(). */
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err);
 
-/* The same for units with files. */
+/* The same for units with files. Adds the response's items to the array 'replies'. */
 int change_post_with_files(struct ctl_api *api, const json_t *units, struct files_to_send *files,
-                           json_t *generations, struct err *err);
+                           json_t *generations, json_t *replies, struct err *err);
 
 /* After an attempt has failed with 'r': whether the command should read the stored units
  * and plan again. It should if the request was refused because another client has changed them meanwhile.

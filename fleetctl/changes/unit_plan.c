@@ -40,6 +40,7 @@ void unit_plan_done(struct unit_plan *c)
     free(c->items);
     cluster_units_done(&c->stored);
     json_decref(c->changes);
+    json_decref(c->replies);
     strlist_done(&c->notes);
     strlist_done(&c->news);
 }
@@ -499,7 +500,7 @@ int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *er
     return r;
 }
 
-int unit_plan_send(const struct unit_plan *c, json_t *generations, struct err *err)
+int unit_plan_send(struct unit_plan *c, json_t *generations, struct err *err)
 {
     _cleanup_(freep) const struct local_file **units = xcalloc(c->count, sizeof(struct local_file *));
     struct change_request dry = {.units = c->changes, .dry_run = true};
@@ -512,5 +513,7 @@ int unit_plan_send(const struct unit_plan *c, json_t *generations, struct err *e
     r = files_are_large(units, sent.count) ? change_send(c->ctl->api, &dry, err) : 0;
     if (r == 0)
         r = files_upload(&sent, false, err);
-    return r < 0 ? r : change_post_with_files(c->ctl->api, c->changes, &sent, generations, err);
+    json_decref(c->replies);
+    c->replies = json_array();
+    return r < 0 ? r : change_post_with_files(c->ctl->api, c->changes, &sent, generations, c->replies, err);
 }

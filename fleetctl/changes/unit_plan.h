@@ -32,6 +32,7 @@ struct unit_plan {
     size_t count, capacity;
     struct cluster_units stored;
     json_t *changes; /* For change_post(). */
+    json_t *replies; /* Of the last unit_plan_send(). */
     /* Lines for stderr and stdout, to be printed with the outcome. */
     struct strlist notes, news;
 };
@@ -45,6 +46,6 @@ int unit_plan_read(struct unit_plan *c, const struct strlist *args);
 int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *err);
 
 /* Sends the files that the units in 'changes' name, and then the changes, like change_post(). */
-int unit_plan_send(const struct unit_plan *c, json_t *generations, struct err *err);
+int unit_plan_send(struct unit_plan *c, json_t *generations, struct err *err);
 
 void unit_plan_done(struct unit_plan *c);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_report.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/releases/record.h"
 #include "fleetctl/releases/statement.h"
 #include "fleetctl/releases/undo.h"
@@ -65,6 +66,10 @@ static int check_options(const struct ctl *ctl, const struct strlist *args)
 {
     if (ctl->options.to < 0)
         return ctl_usage("fleetctl rollback: --to must be a revision number (see fleetctl history)");
+    if (ctl->options.with_state && (ctl->options.to > 0 || ctl->selector.count > 0))
+        return ctl_usage(
+            "fleetctl rollback: --with-state takes a whole application back, so it cannot be used "
+            "with --to or --label");
     if (ctl_options_given(&ctl->options, "release") == NULL)
         return CTL_EXIT_DONE;
     if (ctl->options.release <= 0)
@@ -88,6 +93,8 @@ static int stage_ask_level(struct rollback *rollback)
         return CTL_EXIT_DONE;
     if (ctl->options.dry_run) /* An older leader would ignore it, and roll back. */
         return ctl_error("rollback --dry-run " RECORD_TOO_OLD);
+    if (ctl->options.with_state)
+        return ctl_error("rollback --with-state " RECORD_TOO_OLD);
     if (ctl->options.release > 0)
         return ctl_error("rollback --release " RECORD_TOO_OLD);
     return CTL_EXIT_DONE;
@@ -104,12 +111,30 @@ static void add_undo(struct rollback *rollback, const char *arg)
     rollback->undos[rollback->undo_count++] = (struct undo){.arg = arg, .application = application};
 }
 
+/* The units of an application have one restore point, so none returns alone. */
+static int refuse_unit(struct ctl *ctl, const char *arg)
+{
+    _cleanup_(freep) char *name = stored_names_unit(ctl, arg);
+    _cleanup_(json_decrefp) json_t *applications = NULL, *unit = json_string(name);
+    const char *owner = "APP";
+
+    ctl_read_all(ctl, "applications?units=yes", "applications", true, &applications, &(struct err){0});
+    JSON_FOREACH (application, applications)
+        if (ctl_api_contains(json_object_get(application, "units"), unit))
+            owner = ctl_api_text(application, "name");
+    return ctl_usage("fleetctl rollback: --with-state takes a whole application back, and %s is none; use: "
+                     "fleetctl rollback --with-state %s/",
+                     arg, owner);
+}
+
 static int stage_sort_arguments(struct rollback *rollback)
 {
     for (size_t i = 0; i < rollback->args->count; i++) {
         const char *arg = rollback->args->items[i];
         const bool is_release = means_release(rollback->ctl, arg);
 
+        if (!is_release && rollback->ctl->options.with_state)
+            return refuse_unit(rollback->ctl, arg);
         if (is_release && rollback->has_record) {
             add_undo(rollback, arg);
             continue;
@@ -175,6 +200,15 @@ static int stage_print_plan(struct rollback *rollback)
 
 /* ---- the change ---- */
 
+static int stage_confirm(struct rollback *rollback)
+{
+    int code = CTL_EXIT_DONE;
+
+    for (size_t i = 0; i < rollback->undo_count && code == CTL_EXIT_DONE; i++)
+        code = undo_confirm(&rollback->undos[i], rollback->ctl);
+    return code;
+}
+
 static int stage_probe_urls(struct rollback *rollback)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -196,7 +230,8 @@ static int stage_send_applications(struct rollback *rollback)
 
         if (code != CTL_EXIT_DONE)
             return code;
-        undo_print(undo, rollback->ctl);
+        if (!undo->is_confirmed)
+            undo_print(undo, rollback->ctl);
         add_steps(rollback->steps, undo->response);
         rollback->is_changed |= undo_has_work(undo);
     }
@@ -270,6 +305,20 @@ static void add_automatic(const struct rollback *rollback, const struct undo *un
     }
 }
 
+/* The units get their revisions only while all are stopped, and the point's follower waits for those. */
+static void add_point(struct goals *goals, const struct undo *undo, json_t *awaited)
+{
+    point_followers_add(&goals->points, undo->response);
+    JSON_FOREACH (unit, json_object_get(json_object_get(undo->response, "restorePoint"), "units")) {
+        const char *name = ctl_api_text(unit, "name");
+
+        if (json_object_del(awaited, name) < 0 && !streq(ctl_api_text(unit, "change"), "unchanged"))
+            continue;
+        goals_add(goals, GOAL_RESTARTED, name);
+        goals_add(goals, GOAL_PUBLISHED, name);
+    }
+}
+
 static int stage_wait(struct rollback *rollback)
 {
     _cleanup_(json_decrefp) json_t *awaited = json_copy(rollback->steps);
@@ -278,15 +327,18 @@ static int stage_wait(struct rollback *rollback)
     json_t *step;
 
     rollback->is_settled = true;
+    goals_init(&goals, rollback->ctl, ROLLOUT_KIND_ROLLBACK);
+    for (size_t i = 0; i < rollback->undo_count; i++)
+        add_point(&goals, &rollback->undos[i], awaited);
     if (rollback->ctl->options.no_block)
-        return CTL_EXIT_DONE;
+        return point_followers_wait(&goals.points, &goals.rollouts);
     for (size_t i = 0; i < rollback->undo_count; i++)
         add_automatic(rollback, &rollback->undos[i], awaited);
-    goals_init(&goals, rollback->ctl, ROLLOUT_KIND_ROLLBACK);
     for (const struct undo *undo = rollback->undos; undo < rollback->undos + rollback->undo_count; undo++)
         summaries_add(&goals.summaries, ctl_api_text(undo->application, "id"),
                       ctl_api_text(undo->application, "name"),
-                      ctl_api_number(undo->response, "releaseNumber"));
+                      undo_has_point(undo) ? ctl_api_number(undo->response, "newest") + 1
+                                           : ctl_api_number(undo->response, "releaseNumber"));
     json_object_foreach (awaited, name, step) {
         json_int_t revision = ctl_api_number(step, "revision");
         const int code = rollout_add_goals(&goals, name, &revision);
@@ -316,12 +368,13 @@ static json_t *undo_json(const struct undo *undo)
 {
     const json_t *response = undo->response;
 
-    return json_pack("{s:s, s:s, s:s, s:s, s:O?, s:O?, s:O?}", "application",
+    return json_pack("{s:s, s:s, s:s, s:s, s:O?, s:O?, s:O?, s:O*}", "application",
                      ctl_api_text(undo->application, "id"), "applicationName",
                      ctl_api_text(undo->application, "name"), "result", ctl_api_text(response, "result"),
                      "reason", ctl_api_text(response, "reason"), "undoes",
                      json_object_get(response, "undoes"), "returnsTo", json_object_get(response, "returnsTo"),
-                     "releaseNumber", json_object_get(response, "releaseNumber"));
+                     "releaseNumber", json_object_get(response, "releaseNumber"), "discardsSince",
+                     json_object_get(response, "discardsSince"));
 }
 
 /* A plan is the outcome only in a dry run, or if it has nothing to send. */
@@ -372,8 +425,8 @@ int verb_rollback(struct ctl *ctl, const struct strlist *args)
 {
     static stage_fn *const plan[] = {stage_ask_level, stage_sort_arguments, stage_plan_applications,
                                      stage_plan_units, NULL};
-    static stage_fn *const change[] = {stage_probe_urls, stage_send_applications, stage_send_units,
-                                       stage_wait, NULL};
+    static stage_fn *const change[] = {stage_confirm,    stage_probe_urls, stage_send_applications,
+                                       stage_send_units, stage_wait,       NULL};
     _cleanup_(rollback_done) struct rollback rollback = {.ctl = ctl, .args = args, .steps = json_object()};
     int code = check_options(ctl, args);
 

@@ -8,9 +8,13 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/terminal.h"
+#include "fleetctl/output/timestamp.h"
 #include "fleetctl/releases/record.h"
 #include "fleetctl/releases/statement.h"
+#include "fleetctl/verbs/move_state.h"
 
 void undo_done(struct undo *undo)
 {
@@ -30,7 +34,7 @@ static const json_t *find_release(const struct undo *undo, const char *key)
 static int post(struct undo *undo, struct ctl *ctl, json_t *body)
 {
     const struct ctl_options *o = &ctl->options;
-    json_t *response = NULL;
+    _cleanup_(json_decrefp) json_t *response = NULL;
     struct err err = {0};
     int r;
 
@@ -45,18 +49,21 @@ static int post(struct undo *undo, struct ctl *ctl, json_t *body)
     if (r < 0) {
         ctl_fail(&err, r, "Error: rollback %s", undo->arg);
         if (ctl_api_is_unanswered(r) && !ctl_api_flag(body, "dryRun"))
-            print_error("A second rollback would go further back. See first: fleetctl list-releases %s",
-                        undo->arg);
+            print_error("A second rollback would go further back. See first: fleetctl %s %s",
+                        undo_has_point(undo) ? "status" : "list-releases", undo->arg);
         return r == -ENOENT ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
     }
-    json_decref(undo->response);
-    undo->response = response;
+    if (!undo_has_point(undo)) {
+        json_decref(undo->response);
+        undo->response = TAKE_PTR(response);
+    }
     return CTL_EXIT_DONE;
 }
 
 int undo_plan(struct undo *undo, struct ctl *ctl)
 {
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:b}", "dryRun", true);
+    _cleanup_(json_decrefp) json_t *body =
+        json_pack("{s:b, s:o*}", "dryRun", true, "withState", ctl->options.with_state ? json_true() : NULL);
     struct err err = {0};
     const int code = post(undo, ctl, body);
     int r;
@@ -72,13 +79,40 @@ bool undo_has_work(const struct undo *undo)
     return streq(ctl_api_text(undo->response, "result"), "rolled-back");
 }
 
+bool undo_has_point(const struct undo *undo)
+{
+    return json_object_get(undo->response, "restorePoint") != NULL;
+}
+
+int undo_confirm(struct undo *undo, struct ctl *ctl)
+{
+    if (json_object_get(undo->response, "discardsSince") == NULL || !terminal_has_person())
+        return CTL_EXIT_DONE;
+    undo_print(undo, ctl);
+    undo->is_confirmed = terminal_confirm("Discard these writes?");
+    return undo->is_confirmed ? CTL_EXIT_DONE : ctl_error("Nothing was rolled back.");
+}
+
+/* The update may have gone on since the plan, so a person's command discards only what the person has seen.
+ */
+static void name_point(const struct undo *undo, const struct ctl *ctl, json_t *body)
+{
+    json_object_set(body, "restorePoint",
+                    json_object_get(json_object_get(undo->response, "restorePoint"), "id"));
+    if (ctl->options.with_state && (undo->is_confirmed || !terminal_has_person()))
+        json_object_set_new(body, "withState", json_true());
+}
+
 int undo_send(struct undo *undo, struct ctl *ctl)
 {
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:I, s:o}", "ifNewest", ctl_api_number(undo->response, "newest"), "source",
                   statement_new_restoring(find_release(undo, "returnsTo")));
-    const int code = post(undo, ctl, body);
+    int code;
 
+    if (undo_has_point(undo))
+        name_point(undo, ctl, body);
+    code = post(undo, ctl, body);
     undo->is_sent = code == CTL_EXIT_DONE;
     return code;
 }
@@ -112,12 +146,40 @@ static char *describe(const struct undo *undo, struct ctl *ctl, const char *key)
 static void print_heading(const struct undo *undo, struct ctl *ctl)
 {
     const bool undoes_one = json_object_get(undo->response, "undoes") != NULL;
+    const char *with_data = undo_has_point(undo) ? ", with its data" : "";
     _cleanup_(freep) char *release = describe(undo, ctl, undoes_one ? "undoes" : "returnsTo");
 
-    if (undoes_one)
-        print_line("%s: %s %s", undo->arg, undo->is_sent ? "undoing" : "would undo", release);
+    if (ctl_api_flag(undo->response, "aborts"))
+        print_line("%s: %s %s", undo->arg, undo->is_sent ? "aborting" : "would abort", release);
+    else if (undoes_one)
+        print_line("%s: %s %s%s", undo->arg, undo->is_sent ? "undoing" : "would undo", release, with_data);
     else
-        print_line("%s: %s to %s", undo->arg, undo->is_sent ? "returning" : "would return", release);
+        print_line("%s: %s to %s%s", undo->arg, undo->is_sent ? "returning" : "would return", release,
+                   with_data);
+    if (!undoes_one && undo_has_point(undo))
+        print_line("  releases %" JSON_INTEGER_FORMAT " to %" JSON_INTEGER_FORMAT " are undone",
+                   ctl_api_number(undo->response, "returnsTo") + 1, ctl_api_number(undo->response, "newest"));
+}
+
+static void print_loss(const struct undo *undo)
+{
+    const json_t *point = json_object_get(undo->response, "restorePoint");
+    const uint64_t since_ms = ctl_api_count(undo->response, "discardsSince"), now = wall_ms();
+    _cleanup_(freep) char *since = wall_format(since_ms),
+                          *span = moment_span(now > since_ms ? (now - since_ms) / 1000 : 0);
+
+    if (point == NULL || ctl_api_flag(undo->response, "aborts"))
+        return;
+    JSON_FOREACH (part, json_object_get(point, "parts")) {
+        _cleanup_(freep) char *data = move_directories_text(part);
+
+        print_line("  %s on %s goes back", data[0] != '\0' ? data : "the data",
+                   ctl_api_text(part, "hostname"));
+    }
+    if (since_ms > 0)
+        print_line("  all units stop, and all writes since %s (%s ago) are discarded; the present data is "
+                   "kept aside",
+                   since, span);
 }
 
 void undo_print(const struct undo *undo, struct ctl *ctl)
@@ -134,6 +196,7 @@ void undo_print(const struct undo *undo, struct ctl *ctl)
                    ctl_api_number(unit, "toRevision"));
     JSON_FOREACH (unit, json_object_get(response, "left"))
         print_line("  %s", ctl_api_text(unit, "text"));
+    print_loss(undo);
     fflush(stdout);
     JSON_FOREACH (warning, json_object_get(response, "warnings"))
         if (json_is_string(warning))

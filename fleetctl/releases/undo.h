@@ -9,7 +9,8 @@ struct undo {
     const char *arg;           /* As the user has named the application. */
     const json_t *application; /* Of ctl->applications. */
     json_t *releases;
-    json_t *response; /* That of the dry run, until the rollback is sent. */
+    json_t *response;  /* That of the dry run, until the rollback is sent. */
+    bool is_confirmed; /* A person has agreed to discard writes. */
     bool is_sent;
 };
 
@@ -20,6 +21,12 @@ int undo_plan(struct undo *undo, struct ctl *ctl);
 
 /* Whether a unit goes back. Otherwise there is nothing to send. */
 bool undo_has_work(const struct undo *undo);
+
+/* Whether it aborts an update in one stop, or returns to a restore point. Then 'response' stays the plan. */
+bool undo_has_point(const struct undo *undo);
+
+/* If the plan discards writes: says which, and asks a person. */
+int undo_confirm(struct undo *undo, struct ctl *ctl);
 
 /* Carries the plan out, unless another release has come meanwhile. */
 int undo_send(struct undo *undo, struct ctl *ctl);

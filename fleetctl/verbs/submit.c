@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
@@ -15,6 +16,7 @@
 #include "fleetctl/mirrors/mirrors.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/goals.h"
 #include "fleetctl/wait/wait.h"
 #include "units/name.h"
 
@@ -84,6 +86,28 @@ static int wait_for_mirrors(const struct unit_plan *c)
         if (c->items[i].mirrored)
             strlist_add(&names, c->items[i].name);
     return names.count > 0 ? mirrors_wait_for_copies(c->ctl, &names) : CTL_EXIT_DONE;
+}
+
+/* With --replace, the new files may wait for a restore point. */
+static int follow_points(const struct unit_plan *c)
+{
+    _cleanup_(point_followers_done) struct point_followers points = {.aim = POINT_AIM_RELEASE};
+    _cleanup_(rollout_follower_done) struct rollout_follower rollouts;
+    _cleanup_(board_done) struct board board;
+    int code;
+
+    rollout_follower_init(&rollouts, c->ctl, ROLLOUT_KIND_UPDATE);
+    board_init(&board, &c->ctl->options);
+    board.has_rows = board.redraws = false;
+    JSON_FOREACH (unit, c->replies)
+        point_followers_add(&points, unit);
+    c->ctl->board = &board;
+    if (points.points != NULL)
+        c->ctl->wait_begin_ms = now_ms();
+    code = point_followers_wait(&points, &rollouts);
+    c->ctl->board = NULL;
+    rollout_print_advice(&rollouts);
+    return code;
 }
 
 static int follow(struct unit_plan *c, const json_t *generations)
@@ -197,7 +221,7 @@ static int create(struct ctl *ctl, const struct strlist *args, enum unit_state d
         return code;
     if (unit_plan_read(&c, &names) < 0)
         return CTL_EXIT_FAILED;
-    code = commit(&c, generations);
+    code = commit(&c, generations) ?: follow_points(&c);
     if (code != CTL_EXIT_DONE)
         return code;
     if (desired != UNIT_STATE_INACTIVE)

@@ -69,8 +69,10 @@ static void print_journal(struct ctl *ctl, const char *unit, const char *machine
 void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id,
                                const json_t *revision)
 {
-    const json_int_t since_usec = ctl_api_number(revision, "created") * 1000;
-    _cleanup_(json_decrefp) json_t *entries = failed_run_entries(ctl, unit, machine_id, since_usec, 0);
+    const json_int_t since_usec = ctl_api_number(revision, "created") * 1000,
+                     until_usec = ctl_api_number(revision, "decided") * 1000;
+    _cleanup_(json_decrefp) json_t *entries =
+        failed_run_entries(ctl, unit, machine_id, since_usec, until_usec);
 
     print_heading(ctl, unit, machine_id);
     journal_view_print(entries, LINES);
@@ -83,7 +85,8 @@ void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *ma
             machine_id = ctl_api_text(instance, "machineID");
     print_journal(ctl, unit, machine_id,
                   json_object_get(revision, "units") == NULL
-                      ? json_pack("{s:[s], s:I}", "units", unit, "sinceUsec", since_usec)
+                      ? json_pack("{s:[s], s:I, s:o*}", "units", unit, "sinceUsec", since_usec, "untilUsec",
+                                  until_usec > 0 ? json_integer(until_usec) : NULL)
                       : NULL);
 }
 

@@ -26,7 +26,8 @@ bool failure_log_has(const struct failure_log *log, const char *unit, const char
 /* Adds the unit, and returns whether this is the first call for the unit. 'machine_id': of a global unit;
  * otherwise "". */
 bool failure_log_is_new(struct failure_log *log, const char *unit, const char *machine_id);
-/* Prints the entries of the run that has failed with 'revision', a rollout or a member of a history. */
+/* Prints the entries of the run that has failed with 'revision', a rollout or a member of a history. With
+ * "decided", later runs are left out. */
 void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id,
                                const json_t *revision);
 

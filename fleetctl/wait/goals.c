@@ -28,6 +28,7 @@ static const struct {
 void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind)
 {
     *goals = (struct goals){.ctl = ctl};
+    goals->points.aim = kind == ROLLOUT_KIND_ROLLBACK ? POINT_AIM_RETURN : POINT_AIM_RELEASE;
     rollout_follower_init(&goals->rollouts, ctl, kind);
     board_init(&goals->board, &ctl->options);
     ctl->wait_begin_ms = now_ms();
@@ -38,6 +39,7 @@ void goals_done(struct goals *goals)
     for (size_t i = 0; i < GOAL_KIND_COUNT; i++)
         strlist_done(&goals->units[i]);
     strlist_done(&goals->updated);
+    point_followers_done(&goals->points);
     rollout_follower_done(&goals->rollouts);
     if (goals->ctl != NULL)
         board_done(&goals->board);
@@ -126,6 +128,21 @@ static int wait_for_kind(struct goals *goals, enum goal_kind kind)
     }
 }
 
+/* The other goals of an application are those of a release that runs. */
+static int wait_for_points(struct goals *goals)
+{
+    const int code = point_followers_wait(&goals->points, &goals->rollouts);
+
+    for (size_t i = 0; i < goals->points.missed.count; i++) {
+        const char *unit = goals->points.missed.items[i];
+
+        for (size_t kind = 0; kind < GOAL_KIND_COUNT; kind++)
+            strlist_remove(&goals->units[kind], unit);
+        json_object_del(goals->rollouts.goals, unit);
+    }
+    return code;
+}
+
 /* Ctrl-C only ends the summaries. */
 static void sum_up(struct goals *goals, int code)
 {
@@ -162,8 +179,9 @@ int goals_wait(struct goals *goals, int code)
     results_note_pending(goals->ctl, &goals->units[GOAL_ROLLED_OUT]);
     results_note_pending(goals->ctl, &goals->units[GOAL_DESTROYED]);
     results_note_pending(goals->ctl, &goals->units[GOAL_SUCCEEDED]);
-    if (no_block)
+    if (no_block || goals->points.points != NULL)
         results_note_pending(goals->ctl, &goals->units[GOAL_STARTED]);
+    code = rollout_worse_status(code, wait_for_points(goals));
     for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++)
         if ((goals->units[kind].count > 0 || kind == GOAL_PUBLISHED) && code <= (int)kinds[kind].worst)
             code = rollout_worse_status(code, wait_for_kind(goals, kind));

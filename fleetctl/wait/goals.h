@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleetctl/releases/summary.h"
+#include "fleetctl/restore_points/follow.h"
 #include "fleetctl/wait/board.h"
 #include "fleetctl/wait/outside.h"
 #include "fleetctl/wait/rollout.h"
@@ -29,7 +30,8 @@ enum goal_kind {
 struct goals {
     struct ctl *ctl;
     struct strlist units[GOAL_KIND_COUNT];
-    struct strlist updated; /* Those of GOAL_ROLLED_OUT that have an earlier revision. */
+    struct strlist updated;        /* Those of GOAL_ROLLED_OUT that have an earlier revision. */
+    struct point_followers points; /* They come before all other goals. */
     struct rollout_follower rollouts;
     struct unit_places places;
     struct board board;

@@ -333,7 +333,10 @@ static void end_rollout(struct rollout_follower *f, const char *name, const json
         return;
     }
     tell_failed(f, rollout);
-    say_ended(f, name, rollout, healthy);
+    if (healthy && f->is_quiet)
+        board_settle(f->ctl->board, name, ROW_DONE, NULL);
+    else
+        say_ended(f, name, rollout, healthy);
     if (!healthy) {
         finish(f, name, say_unreachable(rollout) ? CTL_EXIT_UNKNOWN : CTL_EXIT_FAILED, reason);
         return;

@@ -19,6 +19,7 @@ struct rollout_follower {
     struct strlist advice;
     struct failure_log log;
     uint64_t next_look_ms;
+    bool is_quiet; /* The caller reports the successes. */
     bool is_interrupted;
     int code;
 };

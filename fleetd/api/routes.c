@@ -194,6 +194,8 @@ static const struct route routes[] = {
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_releases_post, NULL, SCOPE_HANDLER}}},
     {"rollbacks", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_rollbacks_post, NULL, SCOPE_HANDLER}}},
+    {"restore-points", COLLECTION,
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, leader_only, api_restore_points_get, SCOPE_HANDLER}}},
     {"reboots", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_reboots_get, SCOPE_NONE},
                  {"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_reboots_post, NULL, SCOPE_NONE}}},

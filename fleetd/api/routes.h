@@ -74,6 +74,9 @@ api_step api_releases_list;
 /* releases/rollbacks.c */
 api_begin api_rollbacks_post;
 
+/* restore_points/points.c */
+api_step api_restore_points_get;
+
 /* events/events.c */
 api_step api_events_get;
 

@@ -13,6 +13,7 @@
 #include "fleetd/api/move/mirrors.h"
 #include "fleetd/api/releases/record.h"
 #include "fleetd/api/releases/scope.h"
+#include "fleetd/api/restore_points/points.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/proxies.h"
 #include "fleetd/api/units/url_probes.h"
@@ -168,6 +169,7 @@ int api_application_status_get(struct api_request *request, struct err *err)
     status = application_summary_json(request, id, registry_application_directory(registry, id),
                                       name_map_get(&survey->applications, id));
     api_record_describe_application(status, request, id);
+    api_point_describe_application(status, request, id);
     set_data_and_problems(request, survey, status);
     application_set_services(request, survey, status);
     unit_survey_free(survey);

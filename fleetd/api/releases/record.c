@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/api/releases/scope.h"
+#include "fleetd/api/restore_points/points.h"
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/releases/verdict.h"
@@ -161,6 +162,7 @@ static json_t *release_json(const struct api_request *request, const struct regi
     if (release->kind == RELEASE_UNDO)
         http_json_set_count(json, "returnsTo", release->returns_to);
     http_json_set_nonzero(json, "undoes", release->undoes);
+    api_point_describe_release(json, request, release);
     json_object_set_new(json, "units", units_json(request, release));
     return json;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /rollbacks: the rollback of an application. raftstore/registry/releases/undo.h chooses the units, and
- * one command rolls them back. */
+ * one command rolls them back. With a restore point, restore_points/returns.h does. */
 #include <config.h>
 
 #include <errno.h>
@@ -13,6 +13,7 @@
 #include "fleetd/api/releases/releases.h"
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/releases/source.h"
+#include "fleetd/api/restore_points/returns.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/rollback.h"
 #include "fleetd/scheduler/rollouts/rollback_group.h"
@@ -26,7 +27,8 @@ struct wish {
     const char *id, *message; /* Borrowed from 'body'. */
     uint64_t returns_to;      /* UINT64_MAX: not given, like 'if_newest'. */
     uint64_t if_newest;
-    bool dry_run, force;
+    uint64_t point_id; /* 0: not given. */
+    bool dry_run, force, with_state;
     Fleet__ReleaseNote note;
     json_t *response; /* It is made before the command, which ends what the choice has borrowed. */
 };
@@ -47,6 +49,8 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, struct
         {"message", .text = &wish->message, .cut_at = CHANGE_MESSAGE_MAX},
         {"release", .count = &wish->returns_to, .otherwise = UINT64_MAX},
         {"ifNewest", .count = &wish->if_newest, .otherwise = UINT64_MAX},
+        {"restorePoint", .count = &wish->point_id},
+        {"withState", .flag = &wish->with_state},
         {"dryRun", .flag = &wish->dry_run},
         {"force", .flag = &wish->force},
     };
@@ -56,9 +60,19 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, struct
         return r;
     if (wish->id[0] == '\0')
         return err_set(err, -EINVAL, "\"application\" must be the ID of an application");
-    if (wish->returns_to == 0 || (wish->returns_to > UINT_MAX && wish->returns_to != UINT64_MAX))
+    if (wish->returns_to == 0 || (wish->returns_to >= UINT_MAX && wish->returns_to != UINT64_MAX))
         return err_set(err, -EINVAL, "there is no release %" PRIu64, wish->returns_to);
     return api_source_read(wish->body, &wish->note, err);
+}
+
+static struct return_wish return_wish_of(const struct wish *wish)
+{
+    return (struct return_wish){.point_id = wish->point_id,
+                                .release = wish->returns_to < UINT_MAX ? (unsigned)wish->returns_to + 1 : 0,
+                                .with_state = wish->with_state,
+                                .dry_run = wish->dry_run,
+                                .force = wish->force,
+                                .message = wish->message};
 }
 
 /* ---- the response ---- */
@@ -190,19 +204,22 @@ static int answer_repeated(struct api_request *request, struct err *err)
 {
     const struct wish *wish = request->work;
     const struct release_list *list = registry_releases(api_registry(request), wish->id);
+    const struct return_wish back = return_wish_of(wish);
     _cleanup_(undo_done) struct undo undo = {0};
+    const struct registry_release *release = NULL;
+    json_t *json;
 
-    for (size_t i = 0; list != NULL && i < list->count; i++) {
-        const struct registry_release *release = &list->items[i];
-        json_t *json;
-
-        if (release->id != request->version || release->kind != RELEASE_UNDO)
-            continue;
+    for (size_t i = 0; list != NULL && i < list->count; i++)
+        if (list->items[i].id == request->version && list->items[i].kind == RELEASE_UNDO)
+            release = &list->items[i];
+    json = list != NULL ? api_return_recall(request, list, &back, release) : NULL;
+    if (json == NULL && release != NULL) {
         undo_recall(api_registry(request), list, release, &undo);
         json = describe(request, &undo);
         http_json_set_count(json, "releaseNumber", release->number);
-        return api_answer_json(request, json);
     }
+    if (json != NULL)
+        return api_answer_json(request, json);
     return err_set(err, -ESTALE,
                    "the rollback was carried out earlier, and the cluster has forgotten its release since");
 }
@@ -227,13 +244,9 @@ static int choose(const struct api_request *request, const struct wish *wish, co
                   struct undo *undo, struct err *err)
 {
     const struct registry *registry = api_registry(request);
-    const struct registry_release *newest = release_list_newest(list);
-    int r;
+    int r = undo_choose(registry, list, wish->returns_to != UINT64_MAX ? (unsigned)wish->returns_to : 0, undo,
+                        err);
 
-    if (wish->if_newest != UINT64_MAX && wish->if_newest != newest->number)
-        return err_set(err, -ESTALE, "release %u by %s has arrived meanwhile", newest->number, newest->user);
-    r = undo_choose(registry, list, wish->returns_to != UINT64_MAX ? (unsigned)wish->returns_to : 0, undo,
-                    err);
     if (r >= 0)
         r = check_owner(request, list, undo, err);
     if (r >= 0)
@@ -298,7 +311,7 @@ static int propose(struct api_request *request, const struct release_list *list,
     body.changes = steps;
     r = fill_steps(request, undo, reason, &body, &warnings, err);
     if (r >= 0)
-        r = api_rollback_check(request, &body, wish->force, &warnings, err);
+        r = api_rollback_check(request, &body, wish->force ? ROLLBACK_FORCED : 0, &warnings, err);
     if (r >= 0) /* It comes last: the force that it advises also allows other data. */
         r = undo_check_whole(undo, wish->force, err);
     if (r < 0)
@@ -318,19 +331,14 @@ static int propose(struct api_request *request, const struct release_list *list,
     return api_propose(request, &body.base, on_applied);
 }
 
-static int decide(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+static int decide_undo(struct api_request *request, const Fleet__ApiRequest *message,
+                       const struct release_list *list, struct err *err)
 {
     const struct wish *wish = request->work;
     _cleanup_(undo_done) struct undo undo = {0};
     _cleanup_(strlist_done) struct strlist names = {0};
-    const struct release_list *list;
-    int r = api_record_find(request, wish->id, &list, err);
+    int r = choose(request, wish, list, &undo, err);
 
-    if (r < 0)
-        return r;
-    if (list == NULL)
-        return err_set(err, -EINVAL, "the application has no release yet");
-    r = choose(request, wish, list, &undo, err);
     if (r < 0)
         return r;
     for (size_t i = 0; i < undo.count; i++)
@@ -343,6 +351,30 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     if (!wish->dry_run && !api_rollback_take_turn(request, message, &names))
         return 0;
     return propose(request, list, &undo, &names, err);
+}
+
+static int decide(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+{
+    struct wish *wish = request->work;
+    const struct return_wish back = return_wish_of(wish);
+    const struct registry_release *newest;
+    const struct registry_point *point;
+    const struct release_list *list;
+    int r = api_record_find(request, wish->id, &list, err);
+
+    if (r < 0)
+        return r;
+    if (list == NULL)
+        return err_set(err, -EINVAL, "the application has no release yet");
+    newest = release_list_newest(list);
+    if (wish->if_newest != UINT64_MAX && wish->if_newest != newest->number)
+        return err_set(err, -ESTALE, "release %u by %s has arrived meanwhile", newest->number, newest->user);
+    r = api_return_find(request, list, &back, &point, err);
+    if (r < 0)
+        return r;
+    if (point == NULL)
+        return decide_undo(request, message, list, err);
+    return api_return_propose(request, message, list, point, &back, &wish->response, on_passed, err);
 }
 
 int api_rollbacks_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)

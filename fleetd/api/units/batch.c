@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/releases/source.h"
+#include "fleetd/api/restore_points/points.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/devices.h"
@@ -112,6 +113,25 @@ static void set_application(json_t *json, const struct registry *registry, const
     http_json_set_text(json, "applicationName", application_name(directory));
 }
 
+/* Its revision waits for a restore point like a rollout, but the client is to wait for its run. */
+static bool is_postponed_job(const struct batch *batch, const struct registry_unit *unit)
+{
+    return unit->requirements->job.run_once && registry_wanted_state(unit) == UNIT_STATE_LAUNCHED &&
+           registry_open_point_of(batch->registry, unit->name) != NULL;
+}
+
+/* The name of the application that a dry run would stop. */
+static void set_stop(json_t *json, const struct batch *batch, const struct item *item)
+{
+    const struct unit_change *change = &batch->changes.items[item - batch->items];
+
+    if (change->begins_point)
+        http_json_set_text(json, "stopsApplication",
+                           change->directory != NULL && change->directory[0] != '\0'
+                               ? application_name(change->directory)
+                               : point_application_name(batch->registry, item->before->set));
+}
+
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
 {
     const struct registry_unit *unit = registry_unit(batch->registry, item->name);
@@ -152,10 +172,13 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         http_json_set_text(json, "directory", application_directory(unit->directory));
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
-    if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
+    if (rollout != NULL && !is_postponed_job(batch, unit) &&
+        (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
         http_json_set_count(json, "revision", rollout->number);
     if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
         http_json_set_count(json, "pausedRevision", rollout->number);
+    if (batch->dry_run && !repeated)
+        set_stop(json, batch, item);
     add_warnings(json, &item->warnings);
     if (!repeated)
         add_findings(json, &batch->changes.items[item - batch->items]);
@@ -245,6 +268,10 @@ static int respond(struct api_request *request, uint64_t version, bool repeated)
     batch->response = json_object();
     http_json_set_count(batch->response, "version", version);
     http_json_set_array(batch->response, "units", units_json(batch, version, repeated));
+    for (size_t i = 0; i < batch->count && !batch->dry_run; i++)
+        if (batch->items[i].apply || batch->items[i].text.text != NULL)
+            api_point_describe_change(json_array_get(json_object_get(batch->response, "units"), i), request,
+                                      batch->items[i].name, version);
     return send_response(request, NULL);
 }
 
@@ -361,6 +388,15 @@ static bool is_apply(const struct batch *batch)
     return batch->has_source;
 }
 
+/* A repeated "apply" must not destroy a unit that the return of its release would need. */
+static bool awaits_verdict(const struct batch *batch, const char *name)
+{
+    const struct registry_point *point = registry_open_point_of(batch->registry, name);
+    const struct point_unit *entry = point != NULL ? name_map_get(&point->units, name) : NULL;
+
+    return entry != NULL && entry->is_removed && is_apply(batch);
+}
+
 static int batch_propose(struct batch *batch, struct api_request *request)
 {
     const size_t most = 2 * batch->count + batch->pruned.count;
@@ -374,7 +410,7 @@ static int batch_propose(struct batch *batch, struct api_request *request)
         const struct unit_change *checked = &batch->changes.items[i];
         const bool defers = batch_defers(batch, item);
 
-        if (item->hands_over)
+        if (item->hands_over || (item->destroy && awaits_verdict(batch, item->name)))
             continue;
         if (item->apply && item->action == APPLY_NOTHING) {
             count += fill_unchanged(item, &changes[count]);
@@ -395,6 +431,8 @@ static int batch_propose(struct batch *batch, struct api_request *request)
             item->before = NULL;
     }
     for (size_t i = 0; i < batch->pruned.count; i++) {
+        if (awaits_verdict(batch, batch->pruned.items[i]))
+            continue;
         fleet__unit_change__init(&changes[count]);
         changes[count].name = batch->pruned.items[i];
         changes[count++].destroy = true;

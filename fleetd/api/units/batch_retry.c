@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/rollouts/retry.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 
 /* The instances that one command names. Further ones are left to their rollouts and their machines. */
 #define RETRIED_MAX 1000u
@@ -89,6 +90,13 @@ void batch_find_retries(struct batch *batch)
     size_t left = RETRIED_MAX;
 
     for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
+        /* The trial of an update in one stop has one attempt, and its verdict is the unit's result. */
+        if (is_unchanged(item) && registry_open_point_of(batch->registry, item->name) != NULL) {
+            free(TAKE_PTR(item->failure));
+            free(TAKE_PTR(item->waiting));
+            item->is_undiagnosed = false;
+            continue;
+        }
         if (may_retry && is_paused(item) && !name_set_has(&decided, item->name))
             retry_group(batch, item, &decided);
         item->stays_paused = is_paused(item) && !item->retries_rollout;

@@ -36,7 +36,7 @@ bool api_rollback_take_turn(struct api_request *request, const Fleet__ApiRequest
     return api_request_take_turn(request, message, &turns);
 }
 
-int api_rollback_check(const struct api_request *request, const Fleet__ChangeRollouts *steps, bool is_forced,
+int api_rollback_check(const struct api_request *request, const Fleet__ChangeRollouts *steps, unsigned flags,
                        struct strlist *warnings, struct err *err)
 {
     const struct registry *registry = api_registry(request);
@@ -46,7 +46,8 @@ int api_rollback_check(const struct api_request *request, const Fleet__ChangeRol
 
     changes_init(&changes, WAY_ROLLBACK, registry, api_scheduler(request), steps->n_changes);
     changes.wall_ms = api_wall_ms(request->api);
-    changes.is_forced = is_forced && !api_is_releaser(request);
+    changes.is_forced = (flags & ROLLBACK_FORCED) != 0 && !api_is_releaser(request);
+    changes.returns_data = (flags & ROLLBACK_WITH_DATA) != 0;
     changes_add_rollbacks(&changes, steps);
     r = changes_check(&changes, err);
     if (r < 0)

@@ -11,9 +11,11 @@ char *api_rollout_reason(const struct api_request *request, const char *action, 
 bool api_rollback_take_turn(struct api_request *request, const Fleet__ApiRequest *message,
                             const struct strlist *units);
 
+enum { ROLLBACK_FORCED = 1 << 0, ROLLBACK_WITH_DATA = 1 << 1 };
+
 /* Runs the table of checks on the rollbacks among the steps. Adds the warnings only if they pass. A releaser
  * can force nothing. */
-int api_rollback_check(const struct api_request *request, const Fleet__ChangeRollouts *steps, bool is_forced,
+int api_rollback_check(const struct api_request *request, const Fleet__ChangeRollouts *steps, unsigned flags,
                        struct strlist *warnings, struct err *err);
 
 /* Sets the members "name", "fromRevision" and "toRevision" of a new object. */

@@ -563,7 +563,8 @@ static int check_rollbacks(void *data, const struct rollback_group *group, struc
     int r;
 
     body->n_changes = context->named + group->names.count - group->required;
-    r = api_rollback_check(context->request, body, context->wish->force, &warnings, err);
+    r = api_rollback_check(context->request, body, context->wish->force ? ROLLBACK_FORCED : 0, &warnings,
+                           err);
     for (size_t i = 0; i < warnings.count; i++)
         add_warning(context->request, context->wish, "%s", warnings.items[i]);
     return r;
