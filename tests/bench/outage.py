@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import mirrors
+import outage_updates
 from containers import Image, Registry, set_up_podman, write_quadlet  # type: ignore[import]
 from internet import NAME  # type: ignore[import]
 from lab import exit_on_signals  # type: ignore[import]
@@ -27,7 +28,7 @@ from testing import NotHere  # type: ignore[import]
 
 WITH_DATA = ("move", "drain", "cut", "cut-leader", "reliable", "reliable-leader")
 WITHOUT_DATA = ("idle", "reboot")
-ROWS = (*WITH_DATA, *WITHOUT_DATA, "rounds")
+ROWS = (*WITH_DATA, *WITHOUT_DATA, *outage_updates.ROWS, "rounds")
 MARGIN_S, RELIABLE_MARGIN_S = 3, 10
 
 PROGRAM = """#!/bin/sh
@@ -186,7 +187,7 @@ class Addons:
                       + ", ".join(f"{unit} {share:.2f} %" for unit, share in shares.items()), together < shares["fleetd"])
 
 
-def run_rows(kind: Callable[[Cluster], Shop | Addons], rows: list[str], build: Path) -> list[bool]:
+def run_rows(kind: Callable[[Cluster], Shop | Addons | outage_updates.Updates], rows: list[str], build: Path) -> list[bool]:
     if not rows:
         return []
     with Lab(4, build=build) as lab:
@@ -205,6 +206,7 @@ def main() -> int:
     build = options.build.resolve()
     results = run_rows(Shop, [row for row in WITH_DATA if row in options.rows], build)
     results += run_rows(Addons, [row for row in WITHOUT_DATA if row in options.rows], build)
+    results += run_rows(outage_updates.Updates, [row for row in outage_updates.ROWS if row in options.rows], build)
     if "rounds" in options.rows:
         results += [mirrors.run_part(name, build, 1024) for name in mirrors.OUTAGE_PARTS]
     return 0 if all(results) else 1
