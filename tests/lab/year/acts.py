@@ -12,10 +12,12 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
+from typing import Any
 
 import updates
 from docker import give_docker
 from lab import Host
+from restore_points import names_period
 from year.draw import Act
 from year.judge import RECOVER_S, SERVE_S, Command, Judge
 from year.laws import POSTGRES_SITES
@@ -396,6 +398,73 @@ def scale_in_compose(judge: Judge) -> None:
         judge.require(2, all(asked.result()), f"with {count} as its replicas, requests to the neighbour fail: {asked.result()}")
         running = [unit for unit, _ in judge.site.places() if unit.startswith("notes-neighbour")]
         judge.require(2, len(running) == count, f"{running} run, and not {count} containers")
+
+
+# Updates with a restore point.
+
+@contextmanager
+def notes_with_restore_points(judge: Judge) -> Iterator[None]:
+    """The last restore point stays, for later acts to end."""
+    path = "notes/compose.yaml"
+    text = (judge.site.files / path).read_text()
+    judge.site.write(path, text.replace("UpdateOrder: start-first", "RollbackWithState: yes"))
+    yield
+    judge.site.write(path, text)
+    revert(judge, "notes")
+
+
+@contextmanager
+def one_stop(judge: Judge) -> Iterator[None]:
+    """The interruption excuses only the proxies' own page."""
+    began = time.monotonic()
+    with judge.interrupting("notes"):
+        with judge.without("notes"):
+            yield
+        judge.require_serving(2, "the stop")
+    failed = [visit for visit in judge.site.visits("notes", began) if not visit.is_acknowledged]
+    others = [visit for visit in failed if visit.status != 503 or "being updated" not in visit.text]
+    judge.require(2, failed and not others, f"of {len(failed)} failed visits, these lack the page of an update: {others[:3]}")
+
+
+def restore_point_of_notes(judge: Judge) -> dict[str, Any]:
+    reply = judge.site.shell("curl -sf --unix-socket /run/fleet.sock http://fleet/fleet/v1/restore-points")
+    return max((point for point in json.loads(reply)["restorePoints"] if point["applicationName"] == "notes"),
+               key=lambda point: point["id"])
+
+
+@act(overlaps=["change-leader"])
+def update_with_state(judge: Judge) -> None:
+    with notes_with_restore_points(judge), one_stop(judge):
+        release(judge, "notes")
+
+
+@act(overlaps=["change-leader"])
+def update_with_state_broken(judge: Judge) -> None:
+    """The new version deletes all uploads, and crashes."""
+    with notes_with_restore_points(judge):
+        text = judge.site.prepare_release("notes", judge.site.build("notes"), "wipes")
+        with one_stop(judge), judge.running(text, may_fail=True) as command:
+            judge.meanwhile()
+        judge.require(2, command.status == 1 and "no write is lost" in command.output, "the failed update has not returned")
+        require_version(judge, "notes")
+
+
+@act()
+def rollback_with_state(judge: Judge) -> None:
+    """It may discard only the writes since the stop, and must name that period."""
+    with notes_with_restore_points(judge):
+        version = judge.site.build("notes")
+        with one_stop(judge):
+            judge.run(judge.site.prepare_release("notes", version))
+        point = restore_point_of_notes(judge)
+        with one_stop(judge):
+            output = judge.run("fleetctl rollback --with-state notes/").output
+        require_version(judge, "notes")
+        if judge.require(1, names_period(output, point), "rollback --with-state does not name the period that it discards"):
+            stopped = point["stopped"] / 1000 - time.time() + time.monotonic()
+            later = {visit.name for visit in judge.site.visits("notes", stopped) if visit.text == json.dumps(str(version))}
+            judge.record.written_off |= {("uploads", name) for name in later}
+            judge.require(1, later and not later & set(judge.site.get("notes", "/stored")["uploads"]), "the later writes stay")
 
 
 # Passwords, certificates and alerts.

@@ -156,6 +156,10 @@ def fill_archive() -> None:
 
 def serve() -> None:
     signal.signal(signal.SIGTERM, lambda *_: threading.Timer(LINGER_S, os._exit, [0]).start())
+    if FLAW == "wipes":
+        for path in filter(Path.is_file, Path("/uploads").iterdir()):
+            path.unlink()
+        sys.exit("the migration has failed")
     if FLAW == "crash":
         sys.exit("a module is missing")
     if FLAW == "never-listens":
