@@ -110,6 +110,7 @@ components:
         site: {type: string, enum: [up, down, partly-down, stopped, unknown], description: "Of all URLs. Absent if there is none."}
         urls: {type: array, items: {$ref: JudgedURL}}
         release: {$ref: Release, description: "The newest one."}
+        restorePoint: {$ref: RestorePoint, description: "The open one, or else the newest kept one."}
         lastGoodRelease: {$ref: Release, description: "The newest one that is in effect and done, if that is another one."}
         services: {type: array, items: {$ref: ApplicationService}, description: "At most 200."}
         servicesLeftOut: {$ref: Count}

@@ -321,6 +321,7 @@ components:
               cpuUsec: {$ref: Count, description: "The CPU time since the unit was started."}
               application: {type: string, description: The name of the unit's application.}
               dataSize: {$ref: Count, description: "The disk space of a sticky unit's data, at its last measurement."}
+              restorePointSize: {$ref: Count, description: "The same for the restore points of that data."}
 
     Member:
       type: object

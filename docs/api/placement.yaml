@@ -258,6 +258,8 @@ paths:
                     dynamicUser: {type: boolean}
                     destroyed: {type: boolean, description: "The unit no longer exists. Its group is empty, and dynamicUser is false."}
                     replicated: {type: boolean, description: "The unit has ReplicatedState=yes."}
+                    updating: {type: boolean, description: "Its application is being updated in one stop, or returns from that."}
+                    updateMark: {type: string, description: "If it changes during a copy, that may have half of such an update."}
                     neededBy: {$ref: NeededBy, description: "Not for MayRead=data."}
                     targets: {$ref: Strings, description: "The IDs of up to 32 machines on which the unit fits. Not for MayRead=data."}
                     restores:
@@ -431,8 +433,8 @@ components:
         from: {type: string}
         to: {type: string}
         phase: {type: string, enum: [copying, stopping, installing, retiring, done, discarding, failed, kept], description: "kept: the machine in to has the copy of an earlier mirror."}
-        kind: {type: string, enum: [to-mirror, failover, revert, restore], description: "revert: it installs a kept copy. restore: from keeps the data that a restore has replaced. Absent for a move that uses no mirror."}
-        restoreID: {$ref: Count, description: "Of a restore: the id in the names of its directories."}
+        kind: {type: string, enum: [to-mirror, failover, revert, restore, restore-point], description: "revert: it installs a kept copy. restore: from keeps the data that a restore or a return has replaced. restore-point: from keeps a part of one, and nothing has moved. Absent for a move that uses no mirror."}
+        restoreID: {$ref: Count, description: "Of a restore or a restore point: the id in the names of its directories."}
         onTrial: {type: boolean, description: "The units return if one fails on the target. Absent once they are healthy there."}
         returnObstacle: {type: string, description: "For people: why the units cannot return yet."}
         undoes: {$ref: Count, description: "Of a return: the id of the move whose units have failed."}

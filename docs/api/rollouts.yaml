@@ -96,7 +96,8 @@ paths:
       summary: Undo the newest release of an application, or return to an earlier one
       description: >-
         One transaction rolls back the units that the release has changed, and is a release itself. A second request goes further
-        back. A releaser may undo only its own releases. Needs feature level 15.
+        back. During an update in one stop, the request aborts that, or returns to its restore point. Then the response has
+        restorePoint, and the client follows that. A releaser may undo only its own releases. Needs feature level 15.
       x-role: operator
       x-releaser: true
       x-retries: true
@@ -109,7 +110,15 @@ paths:
             application: {type: string, description: "Its ID."}
             release: {$ref: Count, description: "Returns to the state after this release."}
             ifNewest: {$ref: Count, description: "Refuses the request unless this is the newest release."}
-            force: {type: boolean, description: "A unit may get other data, and one with the cause form may stay."}
+            withState:
+              type: boolean
+              description: >-
+                Returns to the newest restore point, or to the one from before the release after release, and discards the later
+                writes. Not for a releaser.
+            restorePoint: {$ref: Count, description: "The ID from a dry run. The request is about this restore point, or is refused."}
+            force:
+              type: boolean
+              description: A unit may get other data, and one with the cause form may stay. With withState, a removed unit may stay away.
             dryRun: {type: boolean}
             message: {type: string, description: "For the history."}
             source: {$ref: Source}
@@ -131,6 +140,9 @@ paths:
               undoes: {$ref: Count, description: "The release that is undone, if the request has named none."}
               returnsTo: {$ref: Count}
               releaseNumber: {$ref: Count, description: "The release that the rollback has made."}
+              restorePoint: {$ref: RestorePoint, description: "As it was before the request; for a repeated one, as it is now."}
+              aborts: {type: boolean, description: "The new revisions have not run, so the data stays as it is."}
+              discardsSince: {$ref: Time, description: "The return discards the writes since then."}
               units: {type: array, items: {$ref: RolledBackUnit}}
               left:
                 type: array
@@ -153,7 +165,33 @@ paths:
         409:
           $ref: Failure
           description: >-
-            Another release has arrived, the history lacks a revision that has not failed, or a unit would get other data.
+            Another release has arrived, the history lacks a revision that has not failed, or a unit would get other data. Or there is
+            no restore point, or a return would discard writes without withState.
+
+  /fleet/v1/restore-points:
+    get:
+      operationId: listRestorePoints
+      summary: List the updates in one stop and the restore points (RollbackWithState=), the oldest first
+      description: >-
+        An ended one is listed until its application's next update. A releaser gets those whose releases have changed one of its
+        units, without directories, and without texts about other units.
+      x-role: viewer
+      x-releaser: true
+      parameters:
+        - {name: application, in: query, schema: {type: string}, description: "Only those of the application with this ID."}
+        - {name: id, in: query, schema: {$ref: Count}, description: "Only this one."}
+        - $ref: listAfter
+        - $ref: listWaitMs
+      responses:
+        200:
+          description: The restore points.
+          schema:
+            type: object
+            required: [restorePoints]
+            properties:
+              restorePoints: {type: array, items: {$ref: RestorePoint}}
+              version: {type: string, description: "For the parameter after."}
+        204: {description: "The list still has the version in after."}
 
   /fleet/v1/releases:
     get:
@@ -239,6 +277,66 @@ components:
         commit: {type: string, description: "The git commit of the files."}
         dirty: {type: boolean, description: "The files differ from that commit."}
 
+    RestorePoint:
+      type: object
+      description: A copy of an application's data from before a release, and the state of the update that makes it.
+      required: [id, application, applicationName, release, phase, outcome, open, opened, reason, remark, leak, created]
+      properties:
+        id: {$ref: Count}
+        application: {type: string, description: "Its ID."}
+        applicationName: {type: string}
+        release: {$ref: Count, description: "The copy is from before this release."}
+        phase:
+          type: string
+          enum: [preparing, copying, closing, stopping, trying, kept, return-preparing, return-closing, return-stopping, exchanging,
+                 restarting, ended]
+        outcome:
+          type: string
+          enum: ["", done, failed, returned, undone, aborted, unprotected]
+          description: >-
+            With done, the release is healthy. With failed, it is not, and a user must decide. With returned, revisions and data are
+            back, and no write is lost; with undone, they are back without the later writes. With aborted, the new revisions have
+            never run. With unprotected, the copy has failed, and a forced release has gone on without it.
+        open: {type: boolean, description: "An update or a return is in progress, so the outcome may still change."}
+        opened: {type: boolean, description: "The routes were opened for the new revisions."}
+        doing: {type: string, description: "The present step of an open one."}
+        reason: {type: string, description: "Why the release has failed, or was ended."}
+        remark: {type: string, description: "Why the last return was given up, or why the copies have ended."}
+        leak: {type: string, description: "How a client could write while the routes were closed."}
+        user: {type: string, description: "Who has asked for the abort or the return."}
+        created: {$ref: Time}
+        stopped: {$ref: Time, description: "The data is as of this time."}
+        decided: {$ref: Time}
+        expires: {$ref: Time, description: "Of a kept one. It stays longer while its release fails."}
+        failedUnit: {type: string, description: "The unit or instance that reason is about."}
+        failedRevision: {$ref: Count}
+        awaitsRoutes: {type: boolean, description: "Only with the parameter id, after the last phase. A proxy lacks the open routes."}
+        awaitsMirror: {type: boolean, description: "Likewise. A mirror is about to get its first copy since the stop."}
+        units:
+          type: array
+          description: Absent in a release, like parts.
+          items:
+            type: object
+            required: [name, change]
+            properties:
+              name: {type: string}
+              change: {type: string, enum: [changed, added, removed, unchanged], description: "A removed unit stays until done."}
+              previousRevision: {$ref: Count, description: "A return brings back the unit file of this revision."}
+              revision: {$ref: Count, description: "The one of the release."}
+              returnRevision: {$ref: Count, description: "After a return: the rollout that judges the earlier unit file."}
+        parts:
+          type: array
+          description: The copies. Each is also an item of GET /moves.
+          items:
+            type: object
+            required: [machineID, hostname, units]
+            properties:
+              machineID: {type: string}
+              hostname: {type: string}
+              units: {$ref: Strings}
+              directories: {$ref: Strings}
+              replaced: {type: boolean, description: "After a return: it is the data that the return has replaced."}
+
     Release:
       type: object
       description: What one command has changed in an application. Only user is authenticated.
@@ -262,6 +360,7 @@ components:
             With failed, a job or a rollout has failed, or a user has rolled back an open rollout. With rolled-back, the leader has
             rolled back a unit. With replaced, a later release has come before the end. With unknown, a history has forgotten a revision.
         reason: {type: string, description: "Of the rollout that has decided the verdict."}
+        restorePoint: {$ref: RestorePoint, description: "From before this release, while GET /restore-points has it."}
         undoneBy: {$ref: Count, description: "The rollback of the application that has undone the release."}
         returnsTo: {$ref: Count, description: "Of such a rollback: it has returned to the state after this release."}
         undoes: {$ref: Count, description: "Of such a rollback, unless its request has named a release."}

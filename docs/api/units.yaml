@@ -531,6 +531,12 @@ components:
         failure: {type: string, description: "For an unchanged unit: an instance that has failed, has no machine or was skipped, and why.
           For a restart: why the unit is left as it is."}
         affectsOthers: {type: boolean, description: "One of the warnings is about a unit of another application."}
+        restorePoint:
+          type: object
+          description: The unit file waits for this update in one stop. Follow it with GET /restore-points before any other wait.
+          required: [id, applicationName]
+          properties: {id: {$ref: Count}, applicationName: {type: string}}
+        stopsApplication: {type: string, description: "In a dry run: the unit's RollbackWithState= would stop this application."}
         restartedBy: {type: string, description: "With apply: systemd restarts the unit together with this one."}
         waiting: {type: string, description: "For an unchanged unit: an instance that has not settled, and why."}
         waitsForNeeds: {type: boolean, description: "An instance waits for a service or a job."}

@@ -103,9 +103,10 @@ static const char *find_mover(const json_t *application, const json_t *move)
 static char *describe_copy(struct ctl *ctl, const json_t *move)
 {
     _cleanup_(freep) char *data = move_directories_text(move);
+    const char *what = move_is_kind(move, "restore-point") ? "restore point" : "old copy";
 
-    return xasprintf("the %s of %s on %s", streq(ctl_api_text(move, "phase"), "kept") ? "mirror" : "old copy",
-                     data, ctl_hostname(ctl, clean_keeper(move)));
+    return xasprintf("the %s of %s on %s", move_is_in(move, "kept") ? "mirror" : what, data,
+                     ctl_hostname(ctl, clean_keeper(move)));
 }
 
 static int read_moves(struct ctl *ctl, const char *resource, json_t **ret)

@@ -8,12 +8,14 @@
 #include <sys/param.h>
 
 #include "base/alloc.h"
+#include "base/times.h"
 #include "base/utf8.h"
 #include "fleetctl/applications/screen_texts.h"
 #include "fleetctl/client/api.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/overview/problem_text.h"
 #include "fleetctl/overview/problems.h"
+#include "fleetctl/restore_points/words.h"
 
 #define INDENT    13u /* Behind a label, as in "systemctl status". */
 #define WIDTH_MIN 60u
@@ -138,6 +140,22 @@ static void add_release(struct screen *screen)
         add_field(screen, "Last good", screen_release(good), MIN(screen->detail.lines - 1, 2));
 }
 
+static void add_restore_point(struct screen *screen)
+{
+    const json_t *point = json_object_get(screen->status, "restorePoint");
+    _cleanup_(freep) char *state = point != NULL ? point_words_state(point, wall_ms()) : NULL;
+
+    if (point == NULL)
+        return;
+    if (ctl_api_flag(point, "open")) {
+        add_field(screen, "Update", TAKE_PTR(state), screen->detail.lines);
+        return;
+    }
+    add_field(screen, "Way back", xasprintf("a restore point %s", state), 2);
+    if (point_has_outcome(point, "failed"))
+        add_field(screen, "", xasprintf("fleetctl rollback --with-state %s", screen->argument), 2);
+}
+
 static void add_survival(struct screen *screen)
 {
     const char *summary = ctl_api_text(json_object_get(screen->status, "survival"), "summary");
@@ -250,6 +268,7 @@ static void draw(struct screen *screen)
     strlist_done(&screen->lines);
     add_site(screen);
     add_release(screen);
+    add_restore_point(screen);
     add_survival(screen);
     add_data(screen);
     add_services(screen);

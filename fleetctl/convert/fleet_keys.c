@@ -4,10 +4,12 @@
 #include "fleetctl/convert/fleet_keys.h"
 
 #include "fleetctl/convert/access.h"
+#include "fleetctl/convert/mounts.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/preview.h"
 #include "fleetctl/convert/schedule.h"
 #include "units/options.h"
+#include "units/quadlet/quadlet.h"
 
 #define ACT_OUTSIDE "Exec* May* AddOn OverrideHostUnit ProxyRules RequiresProgram"
 
@@ -157,6 +159,53 @@ static void add_names(struct draft *d, struct node *key)
     }
 }
 
+/* The volume of the file that has this key, or else this name in Podman; NULL: there is none. */
+static const char *find_volume(struct project *p, const char *word)
+{
+    const char *by_name = NULL;
+
+    NAME_MAP_FOREACH (struct draft, volume, &p->volumes) {
+        const char *stored = volume->name != NULL ? project_text(p, "systemd-%s", volume->name) : NULL;
+
+        NAME_SET_FOREACH (line, &volume->lines[IN_OWN])
+            if (str_has_prefix(line->name, "VolumeName="))
+                stored = line->name + strlen("VolumeName=");
+        if (stored != NULL && streq(name_map_name(volume), word))
+            return stored;
+        if (stored != NULL && (streq(stored, word) || streq(volume->docker_name ?: "", word)))
+            by_name = stored;
+    }
+    return by_name;
+}
+
+/* A word is volume:NAME, a directory, or a service. A relative directory with data has become a volume. */
+static void add_excluded(struct draft *d, struct node *key)
+{
+    struct project *p = d->project;
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    list_words(p, key, &words);
+    for (size_t i = 0; i < words.count; i++) {
+        const char *word = words.items[i], *volume = NULL;
+        const struct draft *other = find_service(p, word);
+
+        if (str_has_prefix(word, QUADLET_VOLUME_PREFIX))
+            volume = find_volume(p, word + strlen(QUADLET_VOLUME_PREFIX));
+        else if (word[0] == '.')
+            volume = find_volume(p, mounts_clean_path(p, word, ".."));
+        if (volume != NULL)
+            word = project_text(p, QUADLET_VOLUME_PREFIX "%s", volume);
+        else if (other != NULL)
+            word = other->name;
+        else if (word[0] != '/')
+            project_fail(p, key->at,
+                         "RollbackExclude of %s names %s, which no service of this file is or mounts: write "
+                         "SERVICE, volume:NAME, or the source of a bind mount",
+                         d->node->key, word);
+        draft_add(d, key->at, IN_FLEET, key->key, word);
+    }
+}
+
 static void add_values(struct draft *d, struct node *key)
 {
     NODE_FOREACH (item, key) {
@@ -185,8 +234,12 @@ void fleet_keys_write(struct draft *d)
         if (!matches_any(key->key, "Needs WaitsFor"))
             remove_lines(d, key->key);
         first = name_set_count(&d->lines[IN_FLEET]);
-        (matches_any(key->key, "Needs WaitsFor ServiceAlias Conflicts Replaces") ? add_names
-                                                                                 : add_values)(d, key);
+        if (streq(key->key, "RollbackExclude"))
+            add_excluded(d, key);
+        else if (matches_any(key->key, "Needs WaitsFor ServiceAlias Conflicts Replaces"))
+            add_names(d, key);
+        else
+            add_values(d, key);
         if (matches_any(key->key, ACT_OUTSIDE))
             access_mark(d, IN_FLEET, first, key->at, key->key);
     }

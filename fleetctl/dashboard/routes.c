@@ -41,11 +41,12 @@ static bool controls_rollouts(const json_t *body)
     return has_only(body, keys, ARRAY_SIZE(keys));
 }
 
-/* The page asks what a rollback would do, and then undoes just that. It cannot choose a release, or force. */
+/* The page asks what a rollback would do, and then undoes just that. It cannot choose a release, force, or
+ * discard writes. */
 static bool undoes_newest(const json_t *body)
 {
     static const char *const of_dry_run[] = {"application", "dryRun"};
-    static const char *const of_request[] = {"application", "ifNewest", "source"};
+    static const char *const of_request[] = {"application", "ifNewest", "restorePoint", "source"};
     static const char *const of_source[] = {"commit", "dirty"};
 
     if (json_is_true(json_object_get(body, "dryRun")))

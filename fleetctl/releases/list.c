@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/releases/record.h"
+#include "fleetctl/restore_points/words.h"
 #include "fleetctl/verbs.h"
 
 static char *cell_units(struct ctl *ctl, const json_t *release)
@@ -41,14 +42,16 @@ static char *cell_change(struct ctl *ctl, const json_t *release)
         strlist_take(&parts, xasprintf("tag %s", tag));
     else
         strlist_add(&parts, ctl_api_text(release, "kind"));
+    if (point_words_brief(json_object_get(release, "restorePoint")) != NULL)
+        strlist_add(&parts, point_words_brief(json_object_get(release, "restorePoint")));
     add_number(&parts, release, "undoneBy", "undone by");
     return strlist_join(&parts, "; ");
 }
 
-/* The API leaves out the numbers that do not apply. */
+/* The API leaves out the members that do not apply. */
 static json_t *release_json(struct ctl *ctl, const json_t *release)
 {
-    static const char *const optional[] = {"undoneBy", "undoes", "returnsTo"};
+    static const char *const optional[] = {"undoneBy", "undoes", "returnsTo", "restorePoint"};
     json_t *json = json_deep_copy(release);
 
     for (size_t i = 0; i < ARRAY_SIZE(optional); i++)

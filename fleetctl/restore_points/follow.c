@@ -281,7 +281,7 @@ static int await_old_revisions(const struct follower *f)
 static void say_returned(const struct follower *f, int health)
 {
     _cleanup_(freep) char *homes = point_words_homes(f->point),
-                          *command = point_words_clean_command(f->point),
+
                           *since = wall_format(ctl_api_count(f->point, "stopped"));
 
     if (health == CTL_EXIT_INTERRUPTED)
@@ -294,10 +294,10 @@ static void say_returned(const struct follower *f, int health)
         print_line("Rolled back %s/ with its data, as of %s", f->name, since);
     fflush(stdout);
     if (homes[0] != '\0')
-        print_error("The %s is kept on %s; to delete it: %s",
+        print_error("The %s is kept on %s; to delete it: fleetctl clean --what=moved %s/",
                     point_has_outcome(f->point, "returned") ? "data of the failed release"
                                                             : "data with the later writes",
-                    homes, command);
+                    homes, f->name);
 }
 
 static int end_returned(struct follower *f)

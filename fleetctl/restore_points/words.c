@@ -26,19 +26,14 @@ bool point_is_going_back(const json_t *point)
            (point_is_in(point, "restarting") && !point_has_outcome(point, "aborted"));
 }
 
-static void add_once(struct strlist *list, const char *text)
-{
-    if (text != NULL && !strlist_has(list, text))
-        strlist_add(list, text);
-}
-
 char *point_words_homes(const json_t *point)
 {
     _cleanup_(strlist_done) struct strlist hosts = {0};
     struct strbuf text = {0};
 
     JSON_FOREACH (part, json_object_get(point, "parts"))
-        add_once(&hosts, ctl_api_text(part, "hostname"));
+        if (!strlist_has(&hosts, ctl_api_text(part, "hostname")))
+            strlist_add(&hosts, ctl_api_text(part, "hostname"));
     strlist_sort(&hosts);
     for (size_t i = 0; i < hosts.count; i++)
         strbuf_addf(&text, "%s%s", i == 0 ? "" : i + 1 < hosts.count ? ", " : " and ", hosts.items[i]);
@@ -72,16 +67,19 @@ char *point_words_obstacle(const json_t *point)
     return xasprintf("it may have acknowledged writes: %s", leak);
 }
 
-char *point_words_clean_command(const json_t *point)
+const char *point_words_brief(const json_t *point)
 {
-    _cleanup_(strlist_done) struct strlist units = {0};
-    _cleanup_(freep) char *names = NULL;
-
-    JSON_FOREACH (part, json_object_get(point, "parts"))
-        add_once(&units, json_string_value(json_array_get(json_object_get(part, "units"), 0)));
-    strlist_sort(&units);
-    names = strlist_join(&units, " ");
-    return xasprintf("fleetctl clean --what=moved %s", names);
+    if (point_is_going_back(point))
+        return "data returning";
+    if (point_is_in(point, "kept"))
+        return "restore point";
+    if (point_has_outcome(point, "returned") || point_has_outcome(point, "undone"))
+        return "data returned";
+    if (point_has_outcome(point, "aborted"))
+        return "aborted";
+    if (point_has_outcome(point, "unprotected"))
+        return "no restore point";
+    return ctl_api_flag(point, "open") ? "in one stop" : NULL;
 }
 
 static char *describe_kept(const json_t *point, uint64_t now_ms)

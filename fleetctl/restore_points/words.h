@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Texts about a restore point, which is an item of GET /restore-points. Pure. The caller owns each text. */
+/* Texts about a restore point, which is an item of GET /restore-points. Pure. The caller owns each text that
+ * is not const. */
 #pragma once
 
 #include <jansson.h>
@@ -19,8 +20,8 @@ char *point_words_failure(const json_t *point);
 /* Why a failed release has not returned. */
 char *point_words_obstacle(const json_t *point);
 
-/* "fleetctl clean --what=moved db.service web.service", for all its parts. */
-char *point_words_clean_command(const json_t *point);
+/* For its release in a list: "restore point". Static; NULL: there is nothing to say, or no point. */
+const char *point_words_brief(const json_t *point);
 
 /* "from before release 8, on node2; 2h old, expires in 6d 22h", or what an open one is doing. */
 char *point_words_state(const json_t *point, uint64_t now_ms);

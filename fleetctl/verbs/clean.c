@@ -57,6 +57,10 @@ static const char *describe_copy(const json_t *move)
         return "the copy of an earlier mirror";
     if (move_is_kind(move, "failover"))
         return "the data from before a failover";
+    if (move_is_kind(move, "restore-point"))
+        return "its application's restore point";
+    if (move_is_kind(move, "restore") && ctl_api_text(move, "remark")[0] != '\0')
+        return ctl_api_text(move, "remark");
     if (move_is_kind(move, "revert"))
         return "the data that a kept copy has replaced";
     return move_is_kind(move, "restore") ? "the data that a restore has replaced"
@@ -76,6 +80,9 @@ int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force
     const char *reason =
         ctl_api_flag(reply, "machineRemoved") ? "that machine was removed" : ctl_api_text(move, "reason");
 
+    /* A restore point ends with its first deleted part, and the leader then deletes the others. */
+    if (r == -ENOENT && move_is_kind(move, "restore-point"))
+        return CTL_EXIT_DONE;
     if (r < 0 && ctl->options.dry_run)
         return ctl_fail(&err, r, "Would keep the old copy of %s on %s", data, from);
     if (r < 0)
@@ -88,6 +95,8 @@ int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force
         print_line("Would delete .fleet-move-%" JSON_INTEGER_FORMAT "-* on %s, with %s: %s",
                    ctl_api_number(move, "restoreID") ?: ctl_api_number(move, "id"), from, data,
                    describe_copy(move));
+    else if (move_is_kind(move, "restore-point"))
+        print_line("Unit %s cleaned on %s: deleted the restore point of %s", unit, from, data);
     else
         print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
     return CTL_EXIT_DONE;
@@ -112,7 +121,7 @@ static void print_deleted(const char *unit, const json_t *reply)
 static bool is_recorded(const json_t *moves, const json_t *copy)
 {
     JSON_FOREACH (move, moves)
-        if (move_is_kind(move, "restore") &&
+        if (ctl_api_number(move, "restoreID") != 0 &&
             ctl_api_number(move, "restoreID") == ctl_api_number(copy, "restoreID") &&
             streq(clean_keeper(move), ctl_api_text(copy, "machineID")))
             return true;
@@ -193,7 +202,8 @@ static int clean_displaced(struct ctl *ctl, const char *unit, const json_t *move
 
 /* ---- the command ---- */
 
-static int clean_moved(struct ctl *ctl, const char *unit)
+/* Units that share data share its copies. 'seen' has the ids of the moves that earlier units had. */
+static int clean_moved(struct ctl *ctl, const char *unit, json_t *seen)
 {
     _cleanup_(json_decrefp) json_t *reply = NULL, *swept = NULL;
     struct err err = {0};
@@ -207,6 +217,9 @@ static int clean_moved(struct ctl *ctl, const char *unit)
     JSON_FOREACH (move, moves)
         if (clean_has_copy(move)) {
             has_copy = true;
+            if (ctl_api_contains(seen, json_object_get(move, "id")))
+                continue;
+            json_array_append(seen, json_object_get(move, "id"));
             worst = clean_copy(ctl, unit, move, ctl->options.force) ?: worst;
         }
     worst = worst ?: clean_displaced(ctl, unit, moves, &swept);
@@ -274,9 +287,47 @@ static int check_dry_run(struct ctl *ctl)
                                  : CTL_EXIT_DONE;
 }
 
+/* An application means its units that have a recorded copy. */
+static int clean_moved_application(struct ctl *ctl, char *arg, json_t *seen)
+{
+    _cleanup_(json_decrefp) json_t *moves = NULL;
+    _cleanup_(strlist_done) struct strlist units = {0};
+    struct err err = {0};
+    int worst = applications_resolve(ctl, &(struct strlist){.items = &arg, .count = 1}, APPLICATION_CHANGE),
+        r;
+
+    if (worst != CTL_EXIT_DONE)
+        return worst;
+    r = ctl_read_all(ctl, "moves", "moves", false, &moves, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error cleaning %s", arg);
+    JSON_FOREACH (move, moves) {
+        const char *unit = ctl_api_text(move, "unit");
+
+        if (clean_has_copy(move) && application_has(ctl, arg, unit) && !strlist_has(&units, unit))
+            strlist_add(&units, unit);
+    }
+    for (size_t i = 0; i < units.count; i++)
+        worst = clean_moved(ctl, units.items[i], seen) ?: worst;
+    if (units.count == 0)
+        print_line("%s has no restore point, and no move has left an old copy of its data", arg);
+    return worst;
+}
+
+static int clean_one(struct ctl *ctl, char *arg, bool is_moved, json_t *seen)
+{
+    _cleanup_(freep) char *name = NULL;
+
+    if (application_is_argument(arg))
+        return clean_moved_application(ctl, arg, seen);
+    name = stored_names_unit(ctl, arg);
+    return is_moved ? clean_moved(ctl, name, seen) : clean_state(ctl, name, NULL);
+}
+
 int verb_clean(struct ctl *ctl, const struct strlist *args)
 {
     const char *what = ctl->options.what ?: "";
+    _cleanup_(json_decrefp) json_t *seen = json_array();
     int worst = CTL_EXIT_DONE;
 
     if (!streq(what, "state") && !streq(what, "moved"))
@@ -284,14 +335,13 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
                          "deletes the old copies of moves; for other resources use "
                          "systemctl clean on the machine");
     for (size_t i = 0; i < args->count; i++)
-        if (application_is_argument(args->items[i]))
+        if (application_is_argument(args->items[i]) && streq(what, "state"))
             return ctl_usage("%s is an application: name its units (see fleetctl list-data --all)",
                              args->items[i]);
     if (ctl->options.dry_run && check_dry_run(ctl) != CTL_EXIT_DONE)
         return CTL_EXIT_FAILED;
     for (size_t i = 0; i < args->count; i++) {
-        _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[i]);
-        const int code = streq(what, "moved") ? clean_moved(ctl, name) : clean_state(ctl, name, NULL);
+        const int code = clean_one(ctl, args->items[i], streq(what, "moved"), seen);
 
         worst = code > worst ? code : worst;
     }

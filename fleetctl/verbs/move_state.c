@@ -349,7 +349,7 @@ int move_state_cancel(struct ctl *ctl, const char *unit)
         return ctl_fail(&err, r, "Error waiting for %s", unit);
     JSON_FOREACH (move, json_object_get(reply, "moves"))
         if (ctl_api_number(move, "id") > ctl_api_number(latest, "id") && !move_is_in(move, "kept") &&
-            !move_is_kind(move, "restore"))
+            !move_is_kind(move, "restore") && !move_is_kind(move, "restore-point"))
             latest = (json_t *)move;
     return latest == NULL ? CTL_EXIT_DONE : follow(ctl, latest) ?: wait_for_starts(ctl, latest, false);
 }

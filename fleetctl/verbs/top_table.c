@@ -22,8 +22,9 @@
 static const char *const machine_numbers[] = {
     "memory", "otherMemory",    "reservedMemory",     "usedMemory", "cpuPercent", "otherCpuPercent",
     "tasks",  "usedCpuPercent", "reservedCpuPercent", "diskSize",   "diskFree"};
-static const char *const unit_numbers[] = {"reservedMemory", "usedMemory", "peakMemory", "reservedCpuPercent",
-                                           "usedCpuPercent", "cpuUsec",    "tasks",      "dataSize"};
+static const char *const unit_numbers[] = {
+    "reservedMemory", "usedMemory", "peakMemory", "reservedCpuPercent", "usedCpuPercent",
+    "cpuUsec",        "tasks",      "dataSize",   "restorePointSize"};
 
 static json_t *new_row(const json_t *machine, const json_t *from, const char *const *numbers, size_t count)
 {
@@ -166,6 +167,7 @@ static const struct column {
       {"TIME", "cpuUsec", TIME},
       {"TASKS", "tasks", NUMBER},
       {"DATA", "dataSize", BYTES},
+      {"POINT", "restorePointSize", BYTES},
 };
 
 /* Minutes, seconds and hundredths, as in top(1). */
@@ -273,8 +275,10 @@ char *top_text(const json_t *rows, bool legend, size_t lines)
     if (machine_count < json_array_size(machines))
         strbuf_addf(&b, "... and %zu more machines\n", json_array_size(machines) - machine_count);
     strbuf_add(&b, "\n");
-    add_table(&b, unit_columns, count_columns(ARRAY_SIZE(unit_columns), 1, units, "dataSize"), units, legend,
-              unit_count);
+    add_table(&b, unit_columns,
+              count_columns(count_columns(ARRAY_SIZE(unit_columns), 1, units, "restorePointSize"), 1, units,
+                            "dataSize"),
+              units, legend, unit_count);
     if (unit_count < json_array_size(units))
         strbuf_addf(&b, "... and %zu more units\n", json_array_size(units) - unit_count);
     return strbuf_take(&b);

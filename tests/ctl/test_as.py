@@ -16,7 +16,7 @@ DB = {"db.service": SERVICE + "StateDirectory=db\n[X-Fleet]\nAnnounce=sql:5432\n
 
 
 def renamed(b: Bench, files: Mapping[str, str], err: str | list[str] | None = "") -> dict[str, list[str]]:
-    make(b, files, level=12)
+    make(b, files, level=15 if "Rollback" in "".join(files.values()) else 12)
     lack(b)
     b.fake.on("GET", "/urls/qa-x.service", json={"urls": []})
     b.expect(APPLY, 0, None, err)
@@ -45,6 +45,12 @@ def test_prefix_of_services(b: Bench) -> None:
         'MachineOf="{qa-}db.service" "x.service"', "Conflicts={qa-}job@* *.socket", "MaySetCredential={qa-}tls.*"])
     assert sent(b)["qa-web.service"][0] == "loaded"
     assert b.posted()[-1]["folders"][0].endswith("/d/qa")
+
+
+def test_prefix_of_excluded_data(b: Bench) -> None:
+    assert_lines(b, {**DB, "job@.service": SERVICE}, "web.service", SERVICE, [
+        "[X-Fleet]", "RollbackExclude={qa-}db {qa-}db.service {qa-}job other volume:systemd-{qa-}media volume:{qa-}pg",
+        "RollbackExclude=/var/lib/{qa-}db/cache /var/lib/private/{qa-}db /var/lib/dbus /srv/db"])
 
 
 def test_prefix_of_containers(b: Bench) -> None:

@@ -64,6 +64,7 @@ import test_quadlets
 import test_rebalance
 import test_reboots
 import test_releases
+import test_restore_points
 import test_remote
 import test_restore_plan
 import test_retry
@@ -1483,7 +1484,7 @@ def main() -> int:
                test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
                test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions,
                test_compose_apply, test_compose_edits, test_compose_messages, test_convert_running, test_laptop, test_restore_plan,
-               test_compose_forms, test_compose_reach, test_logs, test_releases, test_urls)
+               test_compose_forms, test_compose_reach, test_logs, test_releases, test_restore_points, test_urls)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

@@ -15,7 +15,7 @@ def test_move_needs_to_know_what_the_unit_finds(b: Bench) -> None:
     b.expect(["move", "db", "node1", "--empty", "--copied"], 2, "", ["use either --copied"])
     b.expect(["move", "db", "--copied"], 2, "", ["--copied needs the machine"])
     b.expect(["move", "shop/"], 2, "", ["shop/ is an application"])
-    b.expect(["clean", "--what=moved", "db", "shop/"], 2, "", ["shop/ is an application", "fleetctl list-data --all"])
+    b.expect(["clean", "--what=state", "db", "shop/"], 2, "", ["shop/ is an application", "fleetctl list-data --all"])
     b.expect(["clean", "db"], 2, "", ["clean needs --what=state"])
     b.expect(["clean", "db", "--what=cache"], 2, "", ["clean needs --what=state"])
     assert not b.fake.requests("POST", "/homes") and not b.fake.requests("POST", "/clean")

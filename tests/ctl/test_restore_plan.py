@@ -42,6 +42,9 @@ LATER = 'time: "2027-01-02T03:00:00Z"'
 PLANS = [
     ("shop/", ".", "!shop-web.service is active"),
     ("--replace shop/", ".", "shop from snapshot 49a7d306.*Left out: the database shop of postgres/.* --database=shop$"),
+    ("--replace shop/", 'unit("shop-web").updating = true', "!shop/ is being updated in one stop"),
+    ("--replace shop/", 'unit("blog-web").updating = true', "^shop-web.service on [^!]*$"),
+    ("--replace --database=shop", '(.data[] | select(.application == "postgres")).updating = true', "!postgres/ is being updated"),
     ("--replace shop/", "needs", "Left out: the data of blog/"),
     ("--replace blog/", "needs", "concerns: shop-web.service\n"),
     ("--replace --database=shop shop/", ".", "49a7d306.*0d6a5cf5 [^\n]*$"),

@@ -56,6 +56,9 @@ def test_top_shows_disks(b: Bench) -> None:
     b.fake.on("GET", "/usage", json={"machines": [ONE | {"diskSize": 900 * MIB, "diskFree": 5 * MIB, "units": units}]})
     lines = [line.split() for line in b.expect(["top", "--once"], 0, None, "")[1].splitlines()]
     assert [line[-2:] for line in lines] == [["DISK", "FREE"], ["900.0M", "5.0M"], [], ["TASKS", "DATA"], ["-", "3.0M"]], lines
+    units[0]["restorePointSize"] = 2 * MIB
+    lines = [line.split() for line in b.expect(["top", "--once"], 0, None, "")[1].splitlines()]
+    assert [line[-2:] for line in lines[3:]] == [["DATA", "POINT"], ["3.0M", "2.0M"]], lines
 
 
 def test_top_for_scripts(b: Bench) -> None:
@@ -65,7 +68,7 @@ def test_top_for_scripts(b: Bench) -> None:
     assert rows["units"][1] == {
         "unit": "web@1.service", "machine": "a" * 32, "hostname": "node1", "reservedMemory": 100 * MIB, "usedMemory": 200 * MIB,
         "peakMemory": 300 * MIB, "reservedCpuPercent": 50, "usedCpuPercent": 10, "cpuUsec": 4000000000, "tasks": 12,
-        "dataSize": None}
+        "dataSize": None, "restorePointSize": None}
     for name in ("machines", "units"):  # What is not known is null.
         assert len({tuple(sorted(row)) for row in rows[name]}) == 1, rows[name]
     assert rows["machines"][1]["usedMemory"] is None and rows["machines"][0]["error"] is None

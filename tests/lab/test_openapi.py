@@ -54,7 +54,7 @@ fleetctl check-host || test $? = 1
 fleetctl promote node2 && fleetctl transfer-leadership
 for path in units/db.service state/db.service status/db.service journal/db.service; do api GET /fleet/v1/$path; done
 fleetctl notify backup --unit=db && fleetctl list-notices && fleetctl list-data && fleetctl list-applications
-fleetctl list-mirrors
+fleetctl list-mirrors && api GET /fleet/v1/restore-points
 api POST /fleet/v1/urls/db.service '{}'
 api POST /fleet/v1/urls '{"units": ["db.service"]}'
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'

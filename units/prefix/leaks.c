@@ -193,6 +193,8 @@ char *prefix_leak_in_option(const struct prefix_names *names, const struct unit_
     _cleanup_(strlist_done) struct strlist values = {0};
     char *leak = NULL;
 
+    if (streq(option->name, "RollbackExclude")) /* prefix_rewrite() renames its paths. */
+        return NULL;
     if (!is_mount(option))
         return streq(option->section, "Container") && !streq(option->name, "EnvironmentFile")
                    ? NULL

@@ -147,6 +147,27 @@ static char *mounted(const struct rewriter *rw, const char *word)
                : NULL;
 }
 
+/* volume:NAME, a path or a unit, perhaps without its suffix.
+ */
+static char *excluded(const struct rewriter *rw, const char *word)
+{
+    _cleanup_(freep) char *unit = xasprintf("%s.service", word), *template = xasprintf("%s@.service", word);
+    const char *volume = word + strlen(QUADLET_VOLUME_PREFIX);
+
+    if (str_has_prefix(word, QUADLET_VOLUME_PREFIX))
+        return insert_for_podman(rw, word, volume, volume);
+    if (str_has_prefix(word, STATE_ROOT)) {
+        const char *name =
+            word + strlen(str_has_prefix(word, STATE_PRIVATE_ROOT) ? STATE_PRIVATE_ROOT : STATE_ROOT);
+        _cleanup_(freep) char *top = xstrndup(name, strcspn(name, "/"));
+
+        return prefix_names_match(&rw->names->directories[0], top) ? insert(rw, word, name) : NULL;
+    }
+    if (prefix_names_match(&rw->names->units, unit) || prefix_names_match(&rw->names->units, template))
+        return any_name(rw, word);
+    return own_unit(rw, word);
+}
+
 /* NETWORK[:OPTIONS] or container:NAME */
 static char *network(const struct rewriter *rw, const char *word)
 {
@@ -203,6 +224,7 @@ static word_rule *find_rule(const struct unit_option *option)
         {"Volume", mounted},
         {"Mount", mounted},
         {"Network", network},
+        {"RollbackExclude", excluded},
         {"Unit", own_unit},
         {"Service", own_unit},
         {"Sockets", own_unit},

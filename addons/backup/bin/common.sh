@@ -9,6 +9,7 @@ set -euo pipefail
     UNITS_SOCKET=/run/fleet/units.sock
     LIB=$(realpath "${0%/*}/../lib")
     REPAIR="fleetctl run --like=backup-data repair"
+    HALF_UPDATED="its application was being updated, so the copy may have half of a migration"
     DAMAGED="the repository is damaged; run: $REPAIR"
 }
 
@@ -50,6 +51,14 @@ snapshot_host()
 {
     persist curl -q --fail --silent --show-error --max-time 30 --noproxy '*' --unix-socket "$1" \
         'http://localhost/fleet/v1/data?pageSize=1' | jq -er '"fleet-" + (.clusterID | strings)'
+}
+
+# update_state UNIT [OPTION] prints "open" during an update in one stop (RollbackWithState=), or else a word that each such update
+# changes. The option is for fleetctl.
+update_state()
+{
+    persist fleetctl "${@:2}" list-data -o json |
+        jq -r --arg unit "$1" '[.[] | select(.name == $unit)][0] | if .updating then "open" else "at:\(.updateMark // "")" end'
 }
 
 # $1 is the program's name.

@@ -93,9 +93,15 @@ def lack_of_snapshots($in):
       + if $others != [] then "To take the data of \($others | last): --from=\($others | last)"
         else "To list them: \($in | list_command). To go on without: --allow-empty" end;
 
+# The input is a list of entries of "fleetctl list-data".
+def update_error:
+    first(.[] | select(.updating))
+    | "\(.application)/ is being updated in one stop. Wait for the end, or run: fleetctl rollback \(.application)/";
+
 # The reasons against a restore that can arise during its download, too.
 def dangers($in):
-    if .state | IN("ready", "lost") | not then
+    if any(.members[]; .updating) then .members | update_error
+    elif .state | IN("ready", "lost") | not then
         "\(names) may still run on \(.hostname), which is \(.state). If that host is off: fleetctl confirm-lost \(.hostname)"
     elif .target != .home and .rivals != [] then
         "\(names) and \(.rivals[0]) would have data with the same name on \(.targetName). Choose another machine."

@@ -140,6 +140,8 @@ def plan:
                (select(.options.undo == null) | $groups[] | unsaved_paths),
                (select(.options | .lost or .undo | not) | needed_data($databases), neighbouring_data($all; $databases))],
        warnings: [skipped_units],
-       errors: [argument_errors, ($dumped[], $databases[].server | server_errors($in; $groups)), ($steps[].error | values),
+       errors: [argument_errors,
+                ([$dumped[], $databases[].server | .unit, .replaced[]] as $units | .data | map(select(.name | IN($units[]))) | update_error),
+                ($dumped[], $databases[].server | server_errors($in; $groups)), ($steps[].error | values),
                 ($all[] | group_errors($in)), ($databases[] | database_errors($in)),
                 (select($groups + $databases == []) | lack_of_work)][:1]};

@@ -103,6 +103,7 @@ export interface ApplicationStatus extends Application {
   site?: string;
   release?: Release;
   lastGoodRelease?: Release;
+  restorePoint?: RestorePoint;
   services: { unit: string; hosts: string[]; built?: boolean }[];
   data: Mirror[];
   problems?: Problem[];
@@ -131,6 +132,19 @@ export interface Notice {
   lastGood: number;
 }
 
+export interface RestorePoint {
+  id: number;
+  applicationName: string;
+  release: number;
+  phase: string;
+  outcome: string;
+  open: boolean;
+  doing?: string;
+  stopped?: number;
+  expires?: number;
+  parts?: { hostname: string }[];
+}
+
 export interface Release {
   application: string;
   number: number;
@@ -146,6 +160,7 @@ export interface Release {
   undoneBy?: number;
   undoes?: number;
   returnsTo?: number;
+  restorePoint?: RestorePoint;
   units: { name: string; change: string; revision: number }[];
 }
 
@@ -156,6 +171,8 @@ export interface Rollback {
   undoes?: number;
   returnsTo: number;
   releaseNumber?: number;
+  restorePoint?: RestorePoint;
+  aborts?: boolean;
   units: { name: string; fromRevision: number; toRevision: number }[];
   left: { text: string }[];
   warnings: string[];

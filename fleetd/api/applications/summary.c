@@ -10,6 +10,7 @@
 #include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "units/name.h"
 
 static const char *const words[APPLICATION_STATE_COUNT] = {
@@ -74,6 +75,14 @@ void application_summary_finish(struct application_summary *summary, const struc
 {
     _cleanup_(strlist_done) struct strlist triggered = {0};
 
+    for (const struct registry_point *point = registry_open_points(registry); point != NULL;
+         point = point->open_next) {
+        char key[REGISTRY_SET_KEY_SIZE];
+
+        registry_set_key(point->set, key);
+        if (streq(key, id))
+            worsen(summary, APPLICATION_CHANGING, point->unit, "its update in one stop has not ended");
+    }
     if (summary->idle.count > 0 && summary->state == APPLICATION_FINISHED)
         summary->state = APPLICATION_STOPPED;
     if (summary->idle.count == 0 || summary->state != APPLICATION_RUNNING)

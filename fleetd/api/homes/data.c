@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "base/cleanup.h"
 #include "base/hex.h"
@@ -11,6 +12,7 @@
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/move/moves.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define TARGETS_MAX 32u
 
@@ -76,6 +78,20 @@ static json_t *home_json(const struct registry *registry, const struct registry_
     return json;
 }
 
+/* Each stop for an update or a return changes "updateMark". So a program can tell whether its copy may have
+ * half of one. */
+static void set_update(json_t *json, const struct registry *registry, const char *unit)
+{
+    const uint64_t set = registry_application_member(registry, unit)->set;
+    _cleanup_(strbuf_done) struct strbuf mark = {0};
+
+    for (const struct registry_point *point = registry_points(registry); point != NULL; point = point->next)
+        if (point->set == set)
+            strbuf_addf(&mark, "%" PRIu64 ".%u.%u;", point->id, point->phase, point->outcome);
+    http_json_set_text(json, "updateMark", mark.text);
+    http_json_set_if_true(json, "updating", registry_open_point(registry, set) != NULL);
+}
+
 static json_t *data_json(const struct registry *registry, const struct registry_unit *unit,
                          const struct registry_home *home)
 {
@@ -95,6 +111,7 @@ static json_t *data_json(const struct registry *registry, const struct registry_
                         json_boolean(xfleet_is_true(unit_file_last(file, "Service", "DynamicUser"))));
     json_object_set_new(json, "replicated", json_boolean(state->is_replicated));
     json_object_set_new(json, "group", group_json(registry, home));
+    set_update(json, registry, unit->name);
     return json;
 }
 

@@ -135,6 +135,8 @@ static void add_unit(struct asked *asked, const char *name, const struct registr
     copy_count(measured, json, "cpuUsec");
     if (has_size)
         http_json_set_count(json, "dataSize", size);
+    if (read_count(json_object_get(asked->answer, "pointSizes"), name, &size))
+        http_json_set_count(json, "restorePointSize", size);
     if (api_labels_fit(&asked->usage->selector, unit))
         json_array_append(asked->units, json);
     json_decref(json);

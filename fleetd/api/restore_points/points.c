@@ -11,7 +11,7 @@
 #include "fleetd/api/releases/scope.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/proxies.h"
-#include "fleetd/scheduler/mirrors/health.h"
+#include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/replicas.h"

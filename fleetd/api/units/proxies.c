@@ -9,6 +9,7 @@
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/discovery/routes.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
 #include "protocol/url_probe.h"
 #include "raftstore/registry/route_claims.h"
@@ -111,7 +112,7 @@ static bool is_lost_entry_host(const struct api_request *request, const struct r
     if (!machine->registered || scheduler_machine_state(api_scheduler(request), machine->id) != MACHINE_LOST)
         return false;
     REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "")
-        if (routes_may_have_run(api_registry(request), unit, machine))
+        if (machine_may_have_run(api_registry(request), unit, machine))
             return true;
     return false;
 }

@@ -4,9 +4,7 @@
 #include "fleetd/scheduler/discovery/routes.h"
 
 #include "base/cleanup.h"
-#include "constraints/fit.h"
 #include "fleetd/scheduler/credentials.h"
-#include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/proposals.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/credentials.h"
@@ -76,18 +74,6 @@ void scheduler_write_routes(struct scheduler *scheduler, struct effects *out)
     body.user = xstrdup(ROUTE_TABLE_WRITER);
     body.value.data = (uint8_t *)TAKE_PTR(table);
     scheduler_propose(scheduler, PROPOSAL_ROUTES, &body.base, out);
-}
-
-/* The plan has nothing on a lost machine, so this asks the unit's own rules. */
-bool routes_may_have_run(const struct registry *registry, const struct registry_unit *unit,
-                         const struct registry_machine *machine)
-{
-    _cleanup_(freep) struct plan_label *labels = xcalloc(machine->label_count, sizeof *labels);
-    const struct plan_machine facts = machine_facts_of(registry, machine, labels);
-
-    if (!unit->requirements->global)
-        return registry_copy_on(unit, machine->id) != NULL;
-    return unit->desired == UNIT_STATE_LAUNCHED && fit_has_metadata(&facts, unit->requirements);
 }
 
 /* ---- restarts ---- */

@@ -22,7 +22,3 @@ void scheduler_forget_routes(struct scheduler *scheduler);
 void scheduler_write_routes(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_routes_deadline_ms(const struct scheduler *scheduler);
 extern const struct unit_batch proxy_restarts_batch;
-
-/* Whether a machine that does not respond may run this unit of a proxy. */
-bool routes_may_have_run(const struct registry *registry, const struct registry_unit *unit,
-                         const struct registry_machine *machine);

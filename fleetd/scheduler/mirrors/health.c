@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/kept.h"
+#include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"

@@ -27,9 +27,6 @@ bool mirror_is_behind(const struct scheduler *scheduler, const struct registry_m
 void mirror_review_forecast(const struct scheduler *scheduler, const struct registry_move *mirror,
                             struct mirror_run *run);
 
-/* The unit whose mirror is about to get a copy with the latest update of 'unit'; NULL: none is. */
-const char *mirror_awaited_by(const struct scheduler *scheduler, const char *unit);
-
 /* Whether a reboot of the home moves the units to the mirror, which may be NULL. */
 bool mirror_can_carry(const struct scheduler *scheduler, const struct registry_move *mirror);
 /* What the machine's reboot waits for: those moves before it, or a round of each mirror after it. NULL:

@@ -34,3 +34,6 @@ static inline const char *outlook_kind_to_string(enum outlook_kind kind)
 {
     return kind == OUTLOOK_AUTOMATIC ? "automatic" : kind == OUTLOOK_MANUAL ? "manual" : "none";
 }
+
+/* The unit whose mirror is about to get a copy with the latest update of 'unit'; NULL: none is. */
+const char *mirror_awaited_by(const struct scheduler *scheduler, const char *unit);

@@ -4,6 +4,8 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "constraints/fit.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/feature_level.h"
 
@@ -47,4 +49,16 @@ struct plan_machine *machine_facts_new(const struct registry *registry, struct p
         used += machines[i]->label_count;
     }
     return facts;
+}
+
+/* The plan has nothing on a lost machine, so this asks the unit's own rules. */
+bool machine_may_have_run(const struct registry *registry, const struct registry_unit *unit,
+                          const struct registry_machine *machine)
+{
+    _cleanup_(freep) struct plan_label *labels = xcalloc(machine->label_count, sizeof *labels);
+    const struct plan_machine facts = machine_facts_of(registry, machine, labels);
+
+    if (!unit->requirements->global)
+        return registry_copy_on(unit, machine->id) != NULL;
+    return unit->desired == UNIT_STATE_LAUNCHED && fit_has_metadata(&facts, unit->requirements);
 }

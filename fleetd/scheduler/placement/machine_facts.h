@@ -13,3 +13,7 @@ struct plan_machine *machine_facts_new(const struct registry *registry, struct p
 /* The same for one machine. 'labels' gets its labels. */
 struct plan_machine machine_facts_of(const struct registry *registry, const struct registry_machine *machine,
                                      struct plan_label *labels);
+
+/* Whether a machine that does not respond may run this unit. */
+bool machine_may_have_run(const struct registry *registry, const struct registry_unit *unit,
+                          const struct registry_machine *machine);

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/discovery/routes.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
 #include "raftstore/registry/credentials.h"
 #include "units/name.h"
 
@@ -35,7 +36,7 @@ static void judge_machine(struct inquiry *q, const struct registry_unit *loader,
     const struct scheduler_report *report = host_report(host, loader->name);
 
     if (host == NULL || host->state > MACHINE_SUSPECTED) {
-        if (!machine->lost_confirmed && routes_may_have_run(q->scheduler->registry, loader, machine))
+        if (!machine->lost_confirmed && machine_may_have_run(q->scheduler->registry, loader, machine))
             object(q, CLOSURE_DOUBTFUL, loader, machine->id);
         return;
     }

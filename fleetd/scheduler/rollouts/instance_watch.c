@@ -12,7 +12,7 @@
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/liveness/holders.h"
-#include "fleetd/scheduler/mirrors/health.h"
+#include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"

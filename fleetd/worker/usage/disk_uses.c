@@ -26,6 +26,17 @@
     "    done | du -0c -B1 --files0-from=- | tail -zn1 | tr '\\0' '\\n'\n"                            \
     "} 2>/dev/null\n"
 
+/* The id of a restore point has 13 digits, unlike that of a move. With DynamicUser=, the path is a link. */
+#define SIZES_SCRIPT_HEAD                                                                                  \
+    "id=?????????????\n"                                                                                   \
+    "size() {\n"                                                                                           \
+    "    du -0 -sxD -B1 -- \"$1\"\n"                                                                       \
+    "    real=$(readlink -f -- \"${1%/_data}\")\n"                                                         \
+    "    for copy in \"${real%/*}\"/.fleet-move-$id-\"${real##*/}\"/complete; do\n"                        \
+    "        [ ! -d \"$copy\" ] || printf '+%s\\t%s\\0' \"$(du -sx -B1 -- \"$copy\" | cut -f1)\" \"$1\"\n" \
+    "    done\n"                                                                                           \
+    "} 2>/dev/null\n"
+
 static void use_done(struct disk_use *use)
 {
     free(use->unit);
@@ -130,6 +141,19 @@ char *disk_uses_script(const struct disk_uses *uses, const char *path)
         _cleanup_(freep) char *words = strlist_join(&uses->items[i].words, " ");
 
         strbuf_addf(&script, "sum %s\n", words);
+    }
+    return strbuf_take(&script);
+}
+
+char *disk_sizes_script(const struct strlist *paths)
+{
+    struct strbuf script = {0};
+
+    strbuf_add(&script, SIZES_SCRIPT_HEAD);
+    for (size_t i = 0; i < paths->count; i++) {
+        _cleanup_(freep) char *word = word_of(paths->items[i], "");
+
+        strbuf_addf(&script, "size %s\n", word);
     }
     return strbuf_take(&script);
 }

@@ -34,3 +34,7 @@ char *disk_uses_script(const struct disk_uses *uses, const char *path);
 /* Takes the script's output, and leaves the largest uses, in order. The rest of 'used_bytes' is
  * DISK_USE_OTHER. None is left if the output is incomplete. */
 void disk_uses_read(struct disk_uses *uses, const char *output, uint64_t used_bytes);
+
+/* A script for /bin/sh that prints "BYTES\tPATH\0" for each of these data directories, and the same behind
+ * "+" for each of its restore points. The caller owns it. */
+char *disk_sizes_script(const struct strlist *paths);

@@ -46,7 +46,8 @@ struct survey {
     char *examined; /* A directory on the disk whose uses are wanted. */
 
     struct disk fullest, low;
-    struct name_map sizes; /* Of each name, as a uint64_t in bytes. */
+    struct name_map sizes;       /* Of each name, as a uint64_t in bytes. */
+    struct name_map point_sizes; /* The same for its restore points. */
     struct disk_uses uses;
 };
 
@@ -142,9 +143,10 @@ static void run_shell(const struct survey *survey, const char *topic, const char
 
 static void measure_sizes(struct survey *survey)
 {
-    _cleanup_(closep) int input = memfd_create("paths", MFD_CLOEXEC);
+    _cleanup_(closep) int input = memfd_create("script", MFD_CLOEXEC);
     _cleanup_(fclosep) FILE *output = fdopen(memfd_create("sizes", MFD_CLOEXEC), "r");
-    _cleanup_(freep) char *graph_root = podman_graph_root(), *line = NULL;
+    _cleanup_(freep) char *graph_root = podman_graph_root(), *line = NULL, *script = NULL;
+    _cleanup_(strlist_done) struct strlist paths = {0};
     struct name_map names = {0}; /* By path. */
     size_t capacity = 0;
 
@@ -153,11 +155,14 @@ static void measure_sizes(struct survey *survey)
     for (size_t i = 0; i < survey->names.count; i++) {
         _cleanup_(freep) char *path = path_of(survey->names.items[i], graph_root);
 
-        if (name_map_get(&names, path) == NULL && file_write_all(input, path, strlen(path) + 1) >= 0)
-            *NAME_MAP_ENSURE(&names, path, char *) = survey->names.items[i];
+        if (name_map_get(&names, path) != NULL)
+            continue;
+        *NAME_MAP_ENSURE(&names, path, char *) = survey->names.items[i];
+        strlist_add(&paths, path);
     }
-    if (lseek(input, 0, SEEK_SET) == 0)
-        run_shell(survey, "sizes", "xargs -0 -n1 du -0 -sxD -B1 -- 2>/dev/null; true", input, fileno(output));
+    script = disk_sizes_script(&paths);
+    if (file_write_all(input, script, strlen(script)) >= 0 && lseek(input, 0, SEEK_SET) == 0)
+        run_shell(survey, "sizes", "/bin/sh; true", input, fileno(output));
     for (bool goes_on = fseek(output, 0, SEEK_SET) == 0;
          goes_on && getdelim(&line, &capacity, '\0', output) > 0;) {
         char *end;
@@ -165,7 +170,7 @@ static void measure_sizes(struct survey *survey)
         char *const *name = *end == '\t' ? name_map_get(&names, end + 1) : NULL;
 
         if (name != NULL)
-            *NAME_MAP_ENSURE(&survey->sizes, *name, uint64_t) = size;
+            *NAME_MAP_ENSURE(line[0] == '+' ? &survey->point_sizes : &survey->sizes, *name, uint64_t) += size;
     }
     name_map_done(&names, NULL);
 }
@@ -198,6 +203,7 @@ static void survey_release(struct survey *survey)
     free(survey->fullest.path);
     free(survey->low.path);
     name_map_done(&survey->sizes, NULL);
+    name_map_done(&survey->point_sizes, NULL);
     free(survey);
 }
 
@@ -343,7 +349,7 @@ void disks_fill_health(struct disks *disks, Fleet__HostHealth *health)
     fill_uses(disks, low->path, health);
 }
 
-static json_t *sizes_json(const struct disks *disks, const struct survey *survey)
+static json_t *sizes_json(const struct disks *disks, const struct name_map *sizes)
 {
     json_t *json = json_object();
 
@@ -352,7 +358,7 @@ static json_t *sizes_json(const struct disks *disks, const struct survey *survey
         bool is_known = false;
 
         for (size_t i = 0; i < names->count; i++) {
-            const uint64_t *size = name_map_get(&survey->sizes, names->items[i]);
+            const uint64_t *size = name_map_get(sizes, names->items[i]);
             bool is_inside = false;
 
             for (size_t j = 0; j < names->count; j++)
@@ -378,8 +384,10 @@ void disks_add_json(const struct disks *disks, json_t *json)
         http_json_set_count(json, "diskSize", space->fullest.size);
         http_json_set_count(json, "diskFree", space->fullest.free);
     }
-    if (disks->sizes.latest != NULL)
-        json_object_set_new(json, "dataSizes", sizes_json(disks, disks->sizes.latest));
+    if (disks->sizes.latest == NULL)
+        return;
+    json_object_set_new(json, "dataSizes", sizes_json(disks, &disks->sizes.latest->sizes));
+    json_object_set_new(json, "pointSizes", sizes_json(disks, &disks->sizes.latest->point_sizes));
 }
 
 static void names_done(void *names)

@@ -25,6 +25,7 @@ API_TESTS = \
 	tests/unit/api/test-rebalance \
 	tests/unit/api/test-reboot-requests \
 	tests/unit/api/test-releases \
+	tests/unit/api/test-restore-points \
 	tests/unit/api/test-retry \
 	tests/unit/api/test-rollbacks \
 	tests/unit/api/test-runs \

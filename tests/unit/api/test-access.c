@@ -238,6 +238,7 @@ static const struct {
     {"GET", "releases", false, VIEWER},
     {"POST", "releases", false, OPERATE},
     {"POST", "rollbacks", false, OPERATE},
+    {"GET", "restore-points", false, VIEWER},
     {"GET", "streams", false, OPERATE},
     {"POST", "streams", false, OPERATE},
     {"GET", "viewer-streams", false, VIEWER},

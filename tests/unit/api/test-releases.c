@@ -6,6 +6,7 @@
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "raftstore/registry/state.h"
 #include "tests/unit/support/api-world.h"
 
@@ -382,6 +383,58 @@ static unsigned undo(struct world *world, const char *members)
     return send_as(world, &ci, "POST", "rollbacks", body);
 }
 
+static void fail_point(struct world *world, const char *reason)
+{
+    const struct registry_point *point = registry_open_points(world->registry);
+    Fleet__ChangePoint body = FLEET__CHANGE_POINT__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.id = point->id;
+    body.from = point->phase;
+    body.to = POINT_ENDED;
+    body.reason = (char *)reason;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_POINT;
+    command.change_point = &body;
+    world_apply(world, &command);
+}
+
+static void a_releaser_follows_only_its_own_update_in_one_stop(void **state)
+{
+    static const struct {
+        const char *reason;
+        bool is_shown;
+    } texts[] = {
+        {"cannot prepare web@1.service: no such image", true},
+        {"cannot prepare " HIDDEN "-db.service: no such image", false},
+        {"cannot copy /var/lib/" HIDDEN ": no such image", false},
+    };
+    struct world *world = *state;
+
+    apply(world, "/shop", WEB, WEB_FILE("shop:1") "RollbackWithState=yes\n", HIDDEN "-db.service",
+          OTHER_FILE(HIDDEN "-db") "RollbackWithState=yes\n", NULL);
+    assert_null(registry_points(world->registry));
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        release(world, "v2", DIGEST("a"));
+        assert_has(world, "\"restorePoint\"");
+        fail_point(world, texts[i].reason);
+        assert_int_equal(send_as(world, &ci, "GET", "restore-points", NULL), 200);
+        assert_has(world, "\"outcome\":\"aborted\"");
+        assert_int_equal(strstr(world->body, "no such image") != NULL, texts[i].is_shown);
+        assert_lacks(world, HIDDEN);
+    }
+    release(world, "v2", DIGEST("a"));
+    assert_int_equal(undo(world, "\"withState\":true,"), 403);
+    assert_int_equal(undo(world, ""), 200);
+    assert_lacks(world, HIDDEN);
+
+    apply(world, "/shop", HIDDEN "-db.service",
+          OTHER_FILE(HIDDEN "-db") "RollbackWithState=yes\n[Container]\nUser=1\n", NULL);
+    assert_non_null(registry_open_points(world->registry));
+    send_as(world, &ci, "GET", "restore-points", NULL);
+    assert_has(world, "\"restorePoints\":[]");
+    assert_int_equal(undo(world, ""), 403);
+}
+
 static void a_releaser_undoes_only_its_own_releases(void **state)
 {
     struct world *world = *state;
@@ -612,6 +665,7 @@ static const struct {
     {"POST", "pull", false, "{\"release\":true,\"unit\":\"%s\"}"},
     {"GET", "releases", false, NULL},
     {"POST", "releases", false, "{\"ticket\":\"1-1\",\"units\":[{\"name\":\"%s\"}]}"},
+    {"GET", "restore-points", false, NULL},
     {"POST", "rollbacks", false, "{\"application\":\"%s\"}"},
     {"GET", "rollouts", false, NULL},
     {"GET", "rollouts", true, NULL},
@@ -848,6 +902,7 @@ int main(void)
         SHOP(a_releaser_chooses_only_the_tag),
         SHOP(a_releaser_rolls_back_only_among_releases),
         SHOP(a_releaser_undoes_only_its_own_releases),
+        SHOP(a_releaser_follows_only_its_own_update_in_one_stop),
         SHOP(a_releaser_rolls_no_release_past_its_canary),
         SHOP(a_releaser_rolls_out_no_paused_file),
         SHOP(a_waiting_unit_goes_back_once),

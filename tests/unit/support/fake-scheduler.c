@@ -22,6 +22,7 @@
 #include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/reboots/queue.h"
 #include "fleetd/scheduler/reboots/stops.h"
+#include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/rollouts/retry.h"
 #include "fleetd/scheduler/rollouts/rollback_group.h"
@@ -548,6 +549,16 @@ bool mirror_outlook_carries(const struct scheduler *scheduler, const struct regi
 uint64_t failover_run_on_ms(const struct scheduler *scheduler, uint64_t stop_ms)
 {
     return scheduler_ttl_ms(scheduler) + stop_ms;
+}
+
+const char *mirror_awaited_by(const struct scheduler *scheduler, const char *unit)
+{
+    return NULL;
+}
+
+const char *point_doing(const struct scheduler *scheduler, const struct registry_point *point)
+{
+    return point->reason[0] != '\0' ? point->reason : point_phase_to_string(point->phase);
 }
 
 char *mover_describe(const struct scheduler *scheduler, const struct registry_move *move)

@@ -117,11 +117,12 @@ function changedUnits({ units }) {
 
 /** @param {Release} release */
 function releaseCell(release) {
-  const { number, tag, undoneBy } = release;
+  const { number, tag, undoneBy, restorePoint } = release;
   const purpose = releasePurpose(release);
   return [
     h("span", {}, h("span.strong", {}, `Release ${number}`), purpose && ` · ${purpose}`),
     tag && h("span.tag", {}, `tag ${tag}`),
+    restorePoint?.phase === "kept" && h("span.tag", { key: "point" }, "restore point"),
     undoneBy !== undefined && h("span.tag", { key: "undone" }, `undone by ${undoneBy}`),
     verdictReason(release),
     changedUnits(release),

@@ -51,7 +51,7 @@ async function readPreview(application) {
  */
 function send(application, { rollback, restored }) {
   const source = { commit: restored?.commit ?? "", dirty: restored?.dirty ?? false };
-  return post("rollbacks", { application, ifNewest: rollback.newest, source });
+  return post("rollbacks", { application, ifNewest: rollback.newest, restorePoint: rollback.restorePoint?.id, source });
 }
 
 /**
@@ -59,8 +59,8 @@ function send(application, { rollback, restored }) {
  * @param {Rollback} rollback
  * @returns {Promise<Progress>}
  */
-async function readProgress(applicationID, { releaseNumber }) {
-  const release = (await readRecord(applicationID))(releaseNumber);
+async function readProgress(applicationID, { releaseNumber, undoes, restorePoint }) {
+  const release = (await readRecord(applicationID))(restorePoint ? undoes : releaseNumber);
   /** @type {Overview} */
   const { applications: [application] = [] } = await get("overview", { applicationID, list: [""] });
   return { release, application };
@@ -72,6 +72,8 @@ function planView({ undone, rollback }) {
   return [
     undone && h("p", {}, `Release ${undone.number} ${releaseOrigin(undone)}`, detail(releasePurpose(undone))),
     !hasWork(rollback) && callout("warn", `Nothing changes: ${sentence(reason)}`),
+    rollback.restorePoint && detail(rollback.aborts ? "This aborts the update. Its revisions have never run." :
+      "The data returns to the restore point, too. No visitor has reached this release."),
     h("ul.steps", {},
       units.map((unit) => h("li", {}, `${unit.name} goes back from revision ${unit.fromRevision} to ${unit.toRevision}`)),
       left.map(({ text }) => h("li.muted", {}, text))),
@@ -83,14 +85,18 @@ function planView({ undone, rollback }) {
  * @param {Rollback} rollback
  * @param {Progress | ApiError} progress
  */
-function progressView({ undoes, releaseNumber }, progress) {
+function progressView({ undoes, releaseNumber, restorePoint }, progress) {
   if (progress instanceof ApiError) {
     return callout("warn", `The rollback has begun, but its outcome cannot be read: ${sentence(progress.message)}`);
   }
   const { release, application } = progress;
-  const underWay = callout("busy", `The rollback is under way, as release ${releaseNumber}. It goes on if you close this.`);
-  if (!release || release.verdict === "running") return underWay;
-  if (release.verdict !== "done") {
+  const as = restorePoint ? "" : `, as release ${releaseNumber}`;
+  const underWay = callout("busy", `The rollback is under way${as}. It goes on if you close this.`);
+  if (!release || (restorePoint ? release.restorePoint?.open : release.verdict === "running")) return underWay;
+  if (restorePoint && !["aborted", "returned", "undone"].includes(release.restorePoint?.outcome ?? "")) {
+    return callout("bad", `The data has not returned, so release ${undoes} is not undone.`);
+  }
+  if (!restorePoint && release.verdict !== "done") {
     return callout(verdictTone(release) === "bad" ? "bad" : "warn",
       [`The rollback has not succeeded: its verdict is "${release.verdict}". `, release.reason]);
   }

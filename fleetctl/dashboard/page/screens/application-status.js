@@ -4,10 +4,10 @@
 
 /** @import { Child } from "../core/dom.js" */
 /** @import { Application, ApplicationStatus, ApplicationTab, Context, Overview, Problem, Release } from "../types.js" */
-/** @import { Survival, Tone } from "../types.js" */
+/** @import { RestorePoint, Survival, Tone } from "../types.js" */
 import { ApiError, get } from "../core/api.js";
 import { h } from "../core/dom.js";
-import { sentence, templateOf } from "../core/format.js";
+import { clusterTime, duration, fleetctl, sentence, templateOf } from "../core/format.js";
 import { Resource } from "../core/resource.js";
 import { href } from "../core/route.js";
 import { noticeList, urlList } from "../parts/applications.js";
@@ -107,6 +107,23 @@ function releaseAnswer({ release, lastGoodRelease: good }, lastWords) {
     good && detail([h("strong", {}, `The last good release is ${good.number},`), ` ${releaseOrigin(good)}.`]));
 }
 
+/** @param {RestorePoint} point */
+function restorePointCard({ applicationName, release, phase, outcome, open, doing = "", stopped = 0, expires = 0, parts = [] }) {
+  if (open) {
+    const isReturn = /^(return-|exchanging|restarting)/.test(phase) && outcome !== "aborted";
+    const what = isReturn ? `Returning to before release ${release}, with the data` : `Updating to release ${release} in one stop`;
+    return card("Update in progress", callout("busy", `${what}: ${doing}`));
+  }
+  const hosts = [...new Set(parts.map(({ hostname }) => hostname))].sort().join(", ");
+  const left = expires - clusterTime();
+  return card("Restore point", [
+    h("p", {}, `The data from before release ${release} was copied `, time(stopped), hosts && `, on ${hosts}`, ". ",
+      left > 0 && `It expires in ${duration(left)}.`),
+    detail("A return to it discards all later writes:"),
+    command(fleetctl("rollback", "--with-state", `${applicationName}/`)),
+  ]);
+}
+
 /**
  * What an older leader can tell.
  * @param {Application} application
@@ -168,6 +185,7 @@ export function statusTab({ route }, releases) {
             siteAnswer(value), hasForecast() && survivalAnswer(survival), releaseAnswer(value, lastWords.value))),
         problems.length > 0 &&
           h("section.card", { key: "Problems", "aria-label": "Problems" }, problemList(problems, lastErrors.value)),
+        status.value?.restorePoint && restorePointCard(status.value.restorePoint),
         rollouts.length > 0 && card("Rollouts", rolloutList(rollouts, isStuck)),
         card("Services", [serviceTable(units, status.value?.services), pager(route, units.length, matching)],
           link("journal", "Their log")),
