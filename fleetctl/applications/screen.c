@@ -151,7 +151,7 @@ static void add_restore_point(struct screen *screen)
         add_field(screen, "Update", TAKE_PTR(state), screen->detail.lines);
         return;
     }
-    add_field(screen, "Way back", xasprintf("a restore point %s", state), 2);
+    add_field(screen, "Rollback", xasprintf("to the restore point %s", state), 2);
     if (point_has_outcome(point, "failed"))
         add_field(screen, "", xasprintf("fleetctl rollback --with-state %s", screen->argument), 2);
 }

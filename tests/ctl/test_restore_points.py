@@ -43,7 +43,7 @@ def goes(b: Bench, *states: Json | int) -> None:
     for state in states:
         times = None if state is states[-1] else 1
         if isinstance(state, int):
-            b.fake.on("GET", "/restore-points", times=times, status=state, **({"message": "no leader"} if state != 204 else {}))
+            b.fake.on("GET", "/restore-points", times=times, status=state)
         else:
             b.fake.on("GET", "/restore-points", times=times, json={"restorePoints": [state], "version": state["phase"]})
 
@@ -71,10 +71,11 @@ def test_apply_reports_each_outcome_of_an_update_in_one_stop(b: Bench) -> None:
     for end, now, status, result, has, lacks in (
             (point("kept", "done"), good, 0, "ok", [STOPPED, "is rolled out (revision 8)"], ["Rolled back"]),
             (point("ended", "returned", **CRASH), None, 1, "rolled-back",
-             [STOPPED, f"Unit {WEB}: revision 8 failed before any visitor reached it: it has crashed\n", "no such column", NO_LOSS,
-              "kept on node2 and node3; to delete it: fleetctl clean --what=moved shop/"], ["rolled out"]),
+             [STOPPED, f"Unit {WEB}: revision 8 failed before any visitor reached it: it has crashed\n", "no such column",
+              NO_LOSS, "kept on node2 and node3; to delete it: fleetctl clean --what=moved shop/"], ["rolled out"]),
             (point("ended", "returned", **CRASH), bad, 1, "rolled-back", ["crashed again", "but is not healthy"], ["no write"]),
-            (point("ended", "undone", **failed), None, 1, "rolled-back", [f"with its data, as of {SINCE}"], ["no write", "visitor"]),
+            (point("ended", "undone", **failed), None, 1, "rolled-back",
+             [f"with its data, as of {SINCE}"], ["no write", "visitor"]),
             (point("kept", "failed", **failed), None, 1, "failed",
              ["revision 8 failed: it has crashed", "because it may have acknowledged writes: it has a port",
               f"since {SINCE}: fleetctl rollback --with-state shop/\n"], ["Rolled back", "visitor"]),
@@ -104,7 +105,9 @@ def test_an_update_in_one_stop_goes_on_without_its_command(b: Bench) -> None:
     b.expect(["apply", "--no-block", WEB], 0, [goes_on], "")
     assert not b.fake.requests("GET", "/restore-points")
     b.expect(["apply", "--deadline=1", WEB], 1, "", ["Timed out", goes_on])
-    updates(b, point("copying"))
+    updates(b)
+    b.fake.on("GET", "/restore-points", times=1, json={"restorePoints": [point("copying")]})
+    b.fake.on("GET", "/restore-points", sleep=10, close=True)
     process = b.start("apply", WEB)
     wait_for(lambda: len(b.fake.requests("GET", "/restore-points")) > 1)
     process.send_signal(signal.SIGINT)
@@ -166,8 +169,8 @@ def test_rollback_with_state_says_what_it_discards(b: Bench) -> None:
 
 
 def test_rollback_with_state_discards_only_what_a_person_has_seen(b: Bench) -> None:
-    for plan, answer, status, sent in (({"discardsSince": 1}, b"n\n", 1, []), ({"discardsSince": 1}, b"y\n", 0, [True]),
-                                       ({}, b"", 0, [None])):
+    for discards, answer, status, sent in ((True, b"n\n", 1, []), (True, b"y\n", 0, [True]), (False, b"", 0, [None])):
+        plan: Json = {"discardsSince": 1} if discards else {}
         returns(b, point("ended", "undone"), **plan)
         assert with_person(b, answer, "rollback", "--with-state", "shop/") == status, (plan, answer)
         assert [body.get("withState") for _, body in changes(b)] == sent, (plan, answer)
@@ -189,9 +192,11 @@ def test_status_and_list_releases_show_the_restore_point(b: Bench) -> None:
     now = int(time.time() * 1000)
     kept = {"stopped": now - 7_230_000, "expires": now + 176_500_000}
     for state, line, cell in (
-            (point("copying", doing="copying on node2"), "Update: updating to release 7 in one stop: copying on node2", "in one stop"),
+            (point("copying", doing="copying on node2"),
+             "Update: updating to release 7 in one stop: copying on node2", "in one stop"),
             (point("exchanging", "undone"), "Update: returning to before release 7", "data returning"),
-            (point("kept", "done", **kept), "from before release 7, on node2 and node3; 2h 0min old, expires in 2", "restore point"),
+            (point("kept", "done", **kept),
+             "from before release 7, on node2 and node3; 2h 0min old, expires in 2", "restore point"),
             (point("kept", "failed", **kept), "fleetctl rollback --with-state shop/", "restore point"),
             (point("ended", "aborted"), None, "aborted")):
         if line is not None:
@@ -234,7 +239,8 @@ def test_compose_translates_what_a_restore_point_excludes(b: Bench) -> None:
     words = "volume:media volume:named volume:films ./uploads cache /srv/thumbs"
     for command, name, films in (("diff", "wiki", "films"), ("diff --as=qa", "qa-wiki", "qa-films")):
         text = WIKI % f"RollbackExclude: '{words}'"
-        _, out, err = test_compose_apply.run(b, command, text.replace(", /srv/thumbs:/thumbs", "") if name != "wiki" else text, {})
+        text = text.replace(", /srv/thumbs:/thumbs", "") if name != "wiki" else text  # A copy may share no path.
+        _, out, err = test_compose_apply.run(b, command, text, {})
         assert [line for line in out.splitlines() if line.startswith("RollbackExclude")] == [
             f"RollbackExclude={word}" for word in (f"volume:systemd-{name}-media", f"volume:{films}",
                                                    f"volume:systemd-{name}-uploads", f"{name}-cache", "/srv/thumbs")], (out, err)
@@ -251,13 +257,16 @@ def test_a_backup_saves_no_half_of_an_update(b: Bench) -> None:
     data = sticky("db.service", "m1", "db")
     env = pretend(b, fleetctl=f'[[ $1 != --endpoint=* ]] || shift{FLEETCTL}', curl="""echo '{"clusterID": "ab"}'""",
                   sleep='cd "$STATE"; [ ! -e idle ] || mv idle list-data',
-                  restic="""[ "$1" = backup ] || exec echo []; cat "$STATE/copied" >>"$STATE/saved"; echo '{"snapshot_id": "1"}'""",
-                  **{"fleet-data": """cd "$STATE"; [ ! -e next ] || { grep -q updating list-data || mv next list-data; echo half; } >copied
-                                      [ -e seen ] && echo whole >copied; touch seen
+                  restic="""[ "$1" = backup ] || exec echo []
+                            cat "$STATE/copied" >>"$STATE/saved"; echo '{"snapshot_id": "1"}'""",
+                  **{"fleet-data": """cd "$STATE"; echo whole >copied
+                                      ! grep -q updating list-data || echo half >copied
+                                      [ ! -e next ] || { mv next list-data; echo half >copied; }
                                       while [ "$1" != -- ]; do shift; done; exec "${@:2}" """})
     b.file("list-data", json.dumps([data | {"updating": True}]))
     b.file("idle", json.dumps([data | {"updateMark": "a"}]))
     b.file("next", json.dumps([data | {"updateMark": "b"}]))
-    said = subprocess.run([TOP / "addons/backup/bin/save"], env=env | defaults("backup"), text=True, capture_output=True, timeout=60)
+    said = subprocess.run([TOP / "addons/backup/bin/save"], env=env | defaults("backup"), text=True, capture_output=True,
+                          timeout=60)
     assert said.returncode == 0 and Path(b.folder, "saved").read_text() == "whole\n", said
     assert not Path(b.folder, "idle").exists() and not Path(b.folder, "next").exists()

@@ -8,6 +8,7 @@
 #include "fleetd/api/units/rules.h"
 #include "fleetd/scheduler/checks/checks.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "tests/unit/support/api-world.h"
 #include "units/name.h"
 
@@ -18,8 +19,9 @@
 #define STATE(name) RUNS "StateDirectory=" name "\n"
 #define CONTAINER(file, name) \
     "[Container]\nImage=localhost/i\nContainerName=" name "\n[X-Fleet-Quadlet]\nFile=" file ".container\n"
-#define MIRRORED FLEET "MirrorIntervalSec=30s\n"
-#define REPLICAS RUNS FLEET "Replicas=2\n"
+#define MIRRORED   FLEET "MirrorIntervalSec=30s\n"
+#define WITH_STATE FLEET "RollbackWithState=yes\n"
+#define REPLICAS   RUNS FLEET "Replicas=2\n"
 
 struct fault {
     const char *check;
@@ -63,6 +65,37 @@ static void store(struct world *world, const char *name, const char *text)
 static void is_moving(struct world *world)
 {
     move_reaches(world, X, ID_B, MOVE_COPYING);
+}
+
+static void takes_step(struct world *world, enum point_phase to)
+{
+    Fleet__ChangePoint body = FLEET__CHANGE_POINT__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.id = registry_points(world->registry)->id;
+    body.from = registry_points(world->registry)->phase;
+    body.to = to;
+    body.leak = (char *)"a proxy has not confirmed";
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_POINT;
+    command.change_point = &body;
+    world_apply(world, &command);
+}
+
+static void is_updating(struct world *world)
+{
+    ask_json(world, "POST", V1 "/units",
+             json_pack("{s:[{s:s, s:b, s:o}]}", "units", "name", X, "apply", 1, "options",
+                       options_of(STATE("x") "Nice=2\n" WITH_STATE)));
+    assert_non_null(registry_open_points(world->registry));
+}
+
+static void has_failed_update(struct world *world)
+{
+    is_updating(world);
+    for (enum point_phase phase = POINT_COPYING; phase <= POINT_TRYING; phase++)
+        takes_step(world, phase);
+    takes_step(world, POINT_RETURN_STOPPING);
+    assert_int_equal(registry_points(world->registry)->outcome, POINT_FAILED);
 }
 
 static void has_moved(struct world *world)
@@ -176,6 +209,10 @@ static void has_equal_keys(struct world *world)
 /* clang-format off */
 static const struct fault faults[] = {
     {"open-move", "RRRR-", X, STATE("x"), STATE("x") "Nice=1\n", .said = "is being moved", .prepare = is_moving},
+    {"open-point", "RRRR-", X, STATE("x"), STATE("x") "Nice=1\n", .said = "is being updated in one stop", .prepare = is_updating},
+    {"restore-point", "RR---", X, STATE("x"), STATE("x") "Nice=1\n" WITH_STATE, .said = "there can be no restore point", .prepare = is_restored},
+    {"point-reach", "W----", X, STATE("x"), STATE("x") WITH_STATE "RollbackExclude=volume:y\n", .said = "matches no data"},
+    {"migrated-data", "--RR-", X, STATE("x"), STATE("x") "Nice=1\n", .said = "may have migrated", .prepare = has_failed_update},
     {"moved-data", "--R--", X, STATE("x"), STATE("x old"), .said = "which has not moved to beta", .prepare = has_moved},
     {"absent-data", "--WR-", X, STATE("x"), STATE("x old"), .said = "/var/lib/old", .prepare = has_moved_back},
     {"stays-sticky", "--W--", X, STATE("x"), RUNS, .said = "is not sticky"},
@@ -291,7 +328,7 @@ static void prepare(struct world *world, const struct fault *fault, enum change_
         has_started(world, first);
     if (fault->prepare != NULL)
         fault->prepare(world);
-    if (way == WAY_STORED)
+    if (way == WAY_STORED && registry_open_points(world->registry) == NULL) /* That refuses any file. */
         store(world, fault->unit, fault->bad);
 }
 

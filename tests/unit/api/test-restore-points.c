@@ -14,7 +14,7 @@
 #define MIGRATE "migrate.service"
 
 #define RUNS(n) "[Service]\nExecStart=/bin/sleep " #n "\n"
-#define WIKI(n) RUNS(n) "StateDirectory=wiki\n[X-Fleet]\nRollbackWithState=yes\n"
+#define WIKI(n) RUNS(n) "StateDirectory=wiki\n[X-Fleet]\nSticky=yes\nRollbackWithState=yes\n"
 #define JOB(n)  RUNS(n) "Type=oneshot\n[X-Fleet]\nRunOnce=yes\n"
 
 static const struct access_caller root = {.kind = ACCESS_LOCAL, .role = PKI_ROLE_ADMIN};
