@@ -59,6 +59,7 @@ enum move_task {
     /* Since FEATURE_LEVEL_POINTS. For the home of a part of a restore point (transfer/point.h). */
     MOVE_TASK_COPY_POINT,     /* The first pass, while the units run. */
     MOVE_TASK_FINISH_POINT,   /* The last pass. Fails if anything writes to the data meanwhile. */
+    MOVE_TASK_SYNC_POINT,     /* Syncs the migrated data. Fails if the host has booted since the last pass. */
     MOVE_TASK_CHECK_POINT,    /* Whether the copy is complete. */
     MOVE_TASK_EXCHANGE_POINT, /* Installs the copy, and keeps the data that it replaces. */
     MOVE_TASK_DROP_POINT,

@@ -217,6 +217,7 @@ static int run(enum move_task task, const struct options *options, struct site *
     case MOVE_TASK_TRIM: return slots_trim(sites, count, err);
     case MOVE_TASK_COPY_POINT: return point_copy(sites, count, err);
     case MOVE_TASK_FINISH_POINT: return point_finish(sites, count, err);
+    case MOVE_TASK_SYNC_POINT: return for_each(point_sync, sites, count, err);
     case MOVE_TASK_CHECK_POINT: return for_each(point_check, sites, count, err);
     case MOVE_TASK_EXCHANGE_POINT: return point_exchange(sites, count, options->forces, err);
     case MOVE_TASK_DROP_POINT: return for_each(point_drop, sites, count, err);

@@ -124,6 +124,9 @@ int point_copy(struct site *sites, size_t count, struct err *err)
     for (size_t i = 0; i < count; i++)
         if (has_copy(&sites[i], SITE_COMPLETE))
             return site_blame(&sites[i], err_set(err, -EEXIST, "it has a copy from an earlier stop"), err);
+    for (size_t i = 0; i < pass.count; i++)
+        if (condition_check(pass.sites[i], err) < 0)
+            return site_blame(pass.sites[i], -EBUSY, err);
     if (shadows_approach(pass.shadows, pass.count, err) < 0 || sync_copies(&pass, err) < 0)
         return -EIO;
     for (size_t i = 0; i < pass.count; i++)
@@ -131,10 +134,30 @@ int point_copy(struct site *sites, size_t count, struct err *err)
     return 0;
 }
 
+/* It lasts until the host's next boot. */
+static char *mark_path_of(const struct site *site)
+{
+    _cleanup_(freep) char *roster_path = roster_path_of(site);
+
+    return xasprintf("%s.finished", roster_path);
+}
+
+static void forget(const struct site *site)
+{
+    _cleanup_(freep) char *roster_path = roster_path_of(site), *mark_path = mark_path_of(site);
+
+    (void)unlink(roster_path);
+    (void)unlink(mark_path);
+}
+
 static int complete(const struct site *site, struct err *err)
 {
-    _cleanup_(closep) int work = site_find_work(site, site->move_id);
+    _cleanup_(freep) char *mark_path = mark_path_of(site);
+    _cleanup_(closep) int work = site_find_work(site, site->move_id),
+                          mark = open(mark_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
+    if (mark < 0)
+        return fail("write to " MOVES_DIRECTORY, err);
     return renameat(work, SITE_PARTIAL, work, SITE_COMPLETE) < 0 || fsync(work) < 0
                ? fail("write to the disk", err)
                : 0;
@@ -152,7 +175,7 @@ int point_finish(struct site *sites, size_t count, struct err *err)
         if (site_check_writers(pass.shadows[i].data, NULL, err) < 0 ||
             condition_check(pass.sites[i], err) < 0)
             return site_blame(pass.sites[i], -EBUSY, err);
-    if (shadows_update(pass.shadows, pass.count, &(struct strlist){0}, LAST_PASS_MAX_MS, &result, err) < 0 ||
+    if (shadows_update(pass.shadows, pass.count, NULL, LAST_PASS_MAX_MS, &result, err) < 0 ||
         sync_copies(&pass, err) < 0)
         return -EIO;
     for (size_t i = 0; i < pass.count; i++)
@@ -163,9 +186,7 @@ int point_finish(struct site *sites, size_t count, struct err *err)
 
 int point_drop(struct site *site, struct err *err)
 {
-    _cleanup_(freep) char *roster_path = roster_path_of(site);
-
-    (void)unlink(roster_path);
+    forget(site);
     return site_discard(site, err);
 }
 
@@ -186,6 +207,17 @@ static int open_replaced(struct site *site, struct err *err)
 static int refuse_missing(struct err *err)
 {
     return err_set(err, -ENODATA, "its copy is gone");
+}
+
+/* A migration on two homes is whole only if neither has lost what it had not synced. */
+int point_sync(struct site *site, struct err *err)
+{
+    _cleanup_(freep) char *mark_path = mark_path_of(site);
+    _cleanup_(closep) int data = open_replaced(site, &(struct err){0});
+
+    if (has_copy(site, SITE_COMPLETE) && access(mark_path, F_OK) < 0)
+        return err_set(err, -ESTALE, "the host has booted during the update, and may have lost a part of it");
+    return data >= 0 && syncfs(data) < 0 ? fail("write to the disk", err) : 0;
 }
 
 int point_check(struct site *site, struct err *err)
@@ -220,6 +252,7 @@ int point_exchange(struct site *sites, size_t count, bool is_newer, struct err *
 
         if (r < 0)
             return site_blame(&sites[i], r, err);
+        forget(&sites[i]);
     }
     return 0;
 }

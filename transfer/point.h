@@ -7,6 +7,7 @@
 
 int point_copy(struct site *sites, size_t count, struct err *err);
 int point_finish(struct site *sites, size_t count, struct err *err);
+int point_sync(struct site *site, struct err *err);
 int point_check(struct site *site, struct err *err);
 /* 'is_newer': no mirror has copied the data since the point was finished. */
 int point_exchange(struct site *sites, size_t count, bool is_newer, struct err *err);

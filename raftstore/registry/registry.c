@@ -193,7 +193,7 @@ static int apply_command(struct registry *registry, const Fleet__Command *comman
     return r;
 }
 
-/* Only these commands change homes, moves or applications. */
+/* Only these commands change homes, moves or applications. Many more can open a leak. */
 static void review_points(struct registry *registry, const Fleet__Command *command)
 {
     switch (command->body_case) {
@@ -208,6 +208,7 @@ static void review_points(struct registry *registry, const Fleet__Command *comma
         break;
     default: break;
     }
+    registry_points_note_leaks(registry);
 }
 
 static void request_free(struct request *request)

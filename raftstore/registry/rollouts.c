@@ -45,6 +45,10 @@ static int check_state(struct registry *registry, const struct registry_unit *un
     if (point != NULL && point_gates_rollouts(point) &&
         change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE)
         return registry_points_refuse_busy(registry, point);
+    /* The routes would stay closed. */
+    if (point != NULL && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE && registry->user != NULL &&
+        registry->user[0] != '\0')
+        return registry_points_refuse_busy(registry, point);
     /* A user's pause keeps the leader from continuing the rollout. */
     if ((waits_for_needs || waits_for_ports) && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE)
         return 0;

@@ -528,6 +528,8 @@ int registry_apply_change_point(struct registry *registry, const Fleet__ChangePo
 /* Ends the points whose data has left its home, and forgets those without an application. The indexes must
  * be current. */
 void registry_points_review(struct registry *registry);
+/* A leak counts even if it has closed again by the verdict. */
+void registry_points_note_leaks(struct registry *registry);
 void registry_points_note_restore(struct registry *registry, const char *unit); /* The unit exists. */
 void registry_points_restored(struct registry *registry);                       /* A new history begins. */
 section_writer registry_write_points;

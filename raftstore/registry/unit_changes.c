@@ -329,13 +329,18 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
         registry_content_put(registry, content);
 }
 
-/* A restart, or another "apply" of the same file, does not end the wait of a deferred revision. */
-static bool keeps_content(const struct registry_unit *unit, const Fleet__UnitChange *change)
+/* A restart, or another "apply" of the same file, does not end the wait of a deferred revision. Nothing ends
+ * the wait for a restore point. */
+static bool keeps_content(const struct registry *registry, const struct registry_unit *unit,
+                          const Fleet__UnitChange *change)
 {
     const struct registry_content *wanted;
 
     if (unit == NULL)
         return false;
+    if (change->has_text && registry_is_deferred(unit) &&
+        registry_open_point_of(registry, unit->name) != NULL)
+        return true;
     wanted = registry_wanted_content(unit);
     return change->defers ||
            (registry_is_deferred(unit) && change->roll &&
@@ -558,7 +563,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         now.roll = false; /* Without a history there is no rollout that would bring the change. */
         if (!has_history(registry, change))
             change_any(registry, &now);
-        else if (awaits_point || keeps_content(unit, change))
+        else if (awaits_point || keeps_content(registry, unit, change))
             defer_content(registry, change, &about, awaits_point);
         else
             registry_change_content(registry, change, &about);

@@ -26,6 +26,7 @@ int shadows_survey(struct shadow *shadows, size_t count, uint64_t *ret_digest, s
 
 /* After a survey. Remove the rosters' files first. Pauses the units for at most 'pause_max_ms'. After an
  * error, the shadows are of no use until the next update. -ENOSPC: the disk is too small for them. */
+/* With 'units' NULL, they have stopped, so there is no pass before the last one. */
 int shadows_update(struct shadow *shadows, size_t count, const struct strlist *units, uint64_t pause_max_ms,
                    struct shadow_result *ret, struct err *err);
 

@@ -25,6 +25,8 @@
 struct listening {
     uid_t uid;
     uint64_t group; /* The inode of its control group; 0: unknown. */
+    unsigned port;
+    bool is_loopback;
 };
 
 struct listenings {
@@ -32,13 +34,24 @@ struct listenings {
     size_t count, capacity;
 };
 
-static void add(struct listenings *found, uid_t uid, uint64_t group)
+static void add(struct listenings *found, struct listening listening)
 {
     GROW(found->items, found->capacity, found->count + 1);
-    found->items[found->count++] = (struct listening){uid, group};
+    found->items[found->count++] = listening;
 }
 
 /* ---- sockets ---- */
+
+static bool is_loopback(const struct inet_diag_msg *reply)
+{
+    struct in6_addr address;
+
+    memcpy(&address, reply->id.idiag_src, sizeof address);
+    if (reply->idiag_family == AF_INET)
+        return address.s6_addr[0] == IN_LOOPBACKNET;
+    return IN6_IS_ADDR_LOOPBACK(&address) ||
+           (IN6_IS_ADDR_V4MAPPED(&address) && address.s6_addr[12] == IN_LOOPBACKNET);
+}
 
 static void add_reply(struct nlmsghdr *header, unsigned port, struct listenings *found)
 {
@@ -49,11 +62,12 @@ static void add_reply(struct nlmsghdr *header, unsigned port, struct listenings 
     for (struct rtattr *item = (struct rtattr *)(reply + 1); RTA_OK(item, left); item = RTA_NEXT(item, left))
         if (item->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(item) == sizeof group)
             memcpy(&group, RTA_DATA(item), sizeof group);
-    if (ntohs(reply->id.idiag_sport) == port)
-        add(found, reply->idiag_uid, group != ROOT_GROUP_ID ? group : 0);
+    if (port == 0 || ntohs(reply->id.idiag_sport) == port)
+        add(found, (struct listening){reply->idiag_uid, group != ROOT_GROUP_ID ? group : 0,
+                                      ntohs(reply->id.idiag_sport), is_loopback(reply)});
 }
 
-/* sock_diag(7). */
+/* sock_diag(7). The port 0 stands for all. */
 static bool ask_kernel(uint8_t family, unsigned port, struct listenings *found)
 {
     const struct {
@@ -97,7 +111,7 @@ static bool read_table(const char *path, unsigned port, struct listenings *found
            sscanf(line, "%*s %*[^:]:%4s %*s %2s %*s %*s %*s %11s", local, state, uid) == 3 &&
            strtoul(state, NULL, 16) == TCP_LISTEN_STATE)
         if (strtoul(local, NULL, 16) == port)
-            add(found, (uid_t)strtoul(uid, NULL, 10), 0);
+            add(found, (struct listening){.uid = (uid_t)strtoul(uid, NULL, 10), .port = port});
     return true;
 }
 
@@ -217,4 +231,22 @@ enum listener port_listener(unsigned port, const char *service)
 enum listener port_listener_exactly(unsigned port, const char *service)
 {
     return find_listener(port, service, is_outside);
+}
+
+unsigned port_find_other(const char *service, const struct strlist *known)
+{
+    struct listenings found = {0};
+    unsigned port = 0;
+
+    (void)ask_kernel(AF_INET, 0, &found);
+    (void)ask_kernel(AF_INET6, 0, &found);
+    for (const struct listening *item = found.items; item < found.items + found.count && port == 0; item++) {
+        _cleanup_(freep) char *number = xasprintf("%u", item->port);
+
+        if (item->group != 0 && !item->is_loopback && !strlist_has(known, number) &&
+            !is_outside(item, service))
+            port = item->port;
+    }
+    free(found.items);
+    return port;
 }

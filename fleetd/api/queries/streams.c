@@ -18,6 +18,7 @@
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/routes.h"
 #include "protocol/pipe.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "units/name.h"
 
 #define BODY_MAX      ((size_t)128 * 1024)
@@ -312,6 +313,16 @@ static bool is_a_machine_expected(const struct api_request *request)
     return false;
 }
 
+/* A forwarded port is a route like the others. */
+static int check_open(const struct api_stream *stream, struct err *err)
+{
+    const struct registry *registry = api_registry(stream->request);
+    const struct registry_point *point = registry_open_point_of(registry, stream->unit);
+    const char *name = point != NULL ? point_application_name(registry, point->set) : NULL;
+
+    return point != NULL && point_closes_routes(point) ? err_set(err, -EBUSY, POINT_IS_BUSY, name, name) : 0;
+}
+
 static int choose(struct api_stream *stream, struct choice *best, struct err *err)
 {
     int r = stream->named_machine[0] != '\0' ? find_named_machine(stream, &best->named, err) : 0;
@@ -324,8 +335,10 @@ static int choose(struct api_stream *stream, struct choice *best, struct err *er
         consider(stream, stream->name, stream->named_machine, true, best);
     else
         r = choose_copy(stream, best, err);
-    if (r < 0 || best->machine != NULL)
+    if (r < 0)
         return r;
+    if (best->machine != NULL)
+        return stream->port != 0 ? check_open(stream, err) : 0;
     return err_set(err, -EBUSY, "%s is not active on %s; fleetctl list-units shows its state",
                    stream->port != 0 ? stream->service : stream->name,
                    stream->named_machine[0] != '\0' ? stream->named_machine : "any reachable machine");

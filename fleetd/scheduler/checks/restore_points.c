@@ -83,6 +83,16 @@ static void list_excluded(const struct members *members, struct strlist *ret)
             strlist_add(ret, member->requirements->point.excluded.items[i]);
 }
 
+/* A pause by hand, or for a canary. Another file ends it. */
+static bool awaits_user(const struct member *member)
+{
+    const struct registry_revision *rollout =
+        member->stored != NULL ? registry_rollout(member->stored) : NULL;
+
+    return rollout != NULL && rollout->state == ROLLOUT_PAUSED && !rollout_is_paused_by_fault(rollout) &&
+           (member->change == NULL || !change_is_new(member->change));
+}
+
 static int check_possible(const struct unit_changes *changes, const struct unit_change *change,
                           struct err *err)
 {
@@ -91,6 +101,13 @@ static int check_possible(const struct unit_changes *changes, const struct unit_
 
     if (set_after(change) == 0 || changes->way != WAY_POST)
         return err_set(err, -EINVAL, "only fleetctl apply and fleetctl release update an application");
+    for (const struct member *member = members.items; member < members.items + members.count; member++)
+        if (awaits_user(member))
+            return err_set(
+                err, -EBUSY,
+                "the rollout of %s is paused, and the stop would complete it: run fleetctl resume %s, or "
+                "fleetctl rollback %s",
+                member->name, member->name, member->name);
     list_excluded(&members, &excluded);
     return set_before(change) != 0 ? point_check_data(changes->registry, set_before(change), &excluded, err)
                                    : 0;

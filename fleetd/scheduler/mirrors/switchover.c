@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define ATTEMPTS_MAX  3u
 #define START_WAIT_MS 15000u /* From the commit on. */
@@ -30,7 +31,6 @@ static bool is_wanted(const struct scheduler *scheduler, const struct registry_m
            !scheduler->placing.off && !scheduler->brakes.shutdown &&
            registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
            mirror_owner(scheduler->registry, mirror) != NULL &&
-           !mirror_is_paused(scheduler->registry, mirror) &&
            mirror_has_launched_unit(scheduler->registry, &mirror->group) &&
            attempt_can_ask(scheduler, mirror->to) &&
            !scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, mirror->to));
@@ -46,7 +46,7 @@ bool switchover_is_due(const struct scheduler *scheduler, const struct registry_
     if (run == NULL || run->switched_session == run->home_session || !run->copy.exists ||
         run->condition != DATA_SOUND || run->lack.text[0] != '\0' || run->unprepared.text[0] != '\0' ||
         move_group_find(registry, mirror_owner(registry, mirror)->name, &group, &(struct err){0}) < 0 ||
-        !mirror_has_directories(mirror, &group) ||
+        !mirror_has_directories(mirror, &group) || registry_point_over(registry, &group) != NULL ||
         registry_check_target(registry, &group, mirror->to, &(struct err){0}) < 0)
         return false;
     for (size_t i = 0; i < group.units.count; i++) { /* The move would settle a dispute without a user. */
@@ -138,11 +138,16 @@ static bool lacks_last_round(const struct scheduler *scheduler, const struct reg
            (run->last_round_ms == 0 || run->failures == 0);
 }
 
-/* The mirror may not have described its copy yet, or an earlier move may be about to end. */
+/* The mirror may not have described its copy yet. An earlier move may be about to end, and so may an update
+ * in one stop, unless its data may be migrated behind closed routes. */
 static bool may_become_due(const struct scheduler *scheduler, const struct registry_move *mirror)
 {
     const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+    const struct registry_point *point = registry_point_over(scheduler->registry, &mirror->group);
 
+    if (point != NULL)
+        return is_leaving(scheduler, mirror->from) &&
+               (point_precedes_trial(point) || point->was_opened || point->phase == POINT_RESTARTING);
     return is_wanted(scheduler, mirror) && (run == NULL || (!run->copy.is_current && run->failures == 0) ||
                                             scheduler->proposals[PROPOSAL_MIRROR].in_flight);
 }

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/mirrors/state.h"
 #include "fleetd/scheduler/move/fit.h"
+#include "raftstore/registry/restore_points/points.h"
 
 #define SETTLING_MS 20000u /* A unit may exit for this long, as while its database recovers. */
 
@@ -66,6 +67,14 @@ enum unit_fate trial_judge_sticky(const struct scheduler *scheduler, const struc
                                                              : FATE_OPEN;
 }
 
+/* The old home has the data of the release that has failed. */
+static bool is_in_return(const struct registry *registry, const struct registry_move *move)
+{
+    const struct registry_point *point = registry_point_over(registry, &move->group);
+
+    return point != NULL && (point_is_returning(point) || point->outcome == POINT_UNDONE);
+}
+
 /* A user who takes a copy although the home responds does not want the home's data. */
 void trial_add_units(const struct scheduler *scheduler, const struct registry_move *move,
                      Fleet__ChangeMove *body)
@@ -73,7 +82,7 @@ void trial_add_units(const struct scheduler *scheduler, const struct registry_mo
     const struct mirror_run *run =
         mirror_run_find(scheduler, registry_move(scheduler->registry, move->mirror_id));
 
-    if (move->undoes != 0 || move->kind == MOVE_REVERT ||
+    if (move->undoes != 0 || move->kind == MOVE_REVERT || is_in_return(scheduler->registry, move) ||
         (move_is_failover(move) && attempt_can_ask(scheduler, move->from)))
         return;
     for (size_t i = 0; i < move->group.units.count; i++) {

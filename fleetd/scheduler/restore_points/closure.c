@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/route_claims.h"
 #include "units/name.h"
 
 struct inquiry {
@@ -49,6 +50,23 @@ static void judge_machine(struct inquiry *q, const struct registry_unit *loader,
         object(q, CLOSURE_PENDING, loader, machine->id);
 }
 
+/* A proxy keeps its last configuration without the unit that loads the table. */
+static void judge_parts(struct inquiry *q, const struct registry_unit *loader)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+
+    route_add_proxy_parts(loader, &parts);
+    for (size_t i = 0; i < parts.count; i++) {
+        const struct registry_unit *part = registry_unit(q->scheduler->registry, parts.items[i]);
+
+        if (part == NULL || part->desired != UNIT_STATE_LAUNCHED)
+            continue;
+        q->result = CLOSURE_DOUBTFUL;
+        (void)err_set(q->why, -EBUSY, "%s runs without %s, which closes the routes", part->name,
+                      loader->name);
+    }
+}
+
 enum closure closure_judge(const struct scheduler *scheduler, const struct registry_point *point,
                            struct err *why)
 {
@@ -69,9 +87,12 @@ enum closure closure_judge(const struct scheduler *scheduler, const struct regis
         return CLOSURE_PENDING;
     }
     REGISTRY_FOREACH (loader, registry, INDEX_PROXIES, "") {
-        if (unit_name_is_template(loader->name) || loader->requirements->job.ends ||
-            loader->desired == UNIT_STATE_INACTIVE)
+        if (unit_name_is_template(loader->name) || loader->requirements->job.ends)
             continue;
+        if (loader->desired == UNIT_STATE_INACTIVE) {
+            judge_parts(&q, loader);
+            continue;
+        }
         for (size_t i = 0; i < count; i++)
             judge_machine(&q, loader, machines[i]);
     }

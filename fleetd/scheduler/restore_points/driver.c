@@ -16,7 +16,7 @@
 #define RETRY_MAX_MS    30000u
 #define ABSENT_MS       15000u /* A machine may lack a session for this long before the new revisions start. */
 #define WAIT_MAX_MS     (60 * 60000u) /* For a preparation, or for the end of a job. */
-#define CLOSING_MAX_MS  30000u
+#define CLOSING_MAX_MS  45000u        /* A proxy may take 30 s to end its requests. */
 #define STOPPING_MAX_MS (10 * 60000u)
 #define RESTART_MAX_MS  (2 * 60000u)
 #define EXPIRY_CHECK_MS (10 * 60000u) /* The wall clock may be set meanwhile. */
@@ -28,6 +28,7 @@ struct step {
     struct point_run *run;
     struct effects *out;
     bool awaits_machine;
+    bool is_stuck; /* A task that must succeed keeps failing. */
 };
 
 #define SAY(step, ...)    ((void)err_set(&(step)->run->doing, -EAGAIN, __VA_ARGS__))
@@ -107,19 +108,32 @@ static bool has_waited(const struct step *s)
     return s->awaits_machine && s->scheduler->now_ms >= s->run->absent_ms + ABSENT_MS;
 }
 
-/* A part whose home does not respond, or shuts down; NULL: there is none. */
+static bool is_absent(struct step *s, const char *machine_id)
+{
+    if (attempt_can_ask(s->scheduler, machine_id) &&
+        !scheduler_leaves_in_order(s->scheduler, host_find(s->scheduler->hosts, machine_id)))
+        return false;
+    await_machine(s, machine_id);
+    return true;
+}
+
+/* A part or a mirror whose home does not respond, or shuts down; NULL: there is none. A mirror counts also
+ * before there are parts, and if its data is left out, because the point holds up its failover. */
 static const struct registry_move *find_absent_home(struct step *s)
 {
-    for (size_t i = 0; i < s->point->part_count; i++) {
-        const struct registry_move *part = point_part(s->scheduler->registry, s->point, i);
+    const struct registry *registry = s->scheduler->registry;
 
-        if (part == NULL ||
-            (attempt_can_ask(s->scheduler, part->from) &&
-             !scheduler_leaves_in_order(s->scheduler, host_find(s->scheduler->hosts, part->from))))
-            continue;
-        await_machine(s, part->from);
-        return part;
+    for (size_t i = 0; i < s->point->part_count; i++) {
+        const struct registry_move *part = point_part(registry, s->point, i);
+
+        if (part != NULL && is_absent(s, part->from))
+            return part;
     }
+    for (const struct registry_move *mirror = registry_mirrors(registry); mirror != NULL;
+         mirror = mirror->next)
+        if (mirror->phase == MOVE_MIRRORING && registry_point_over(registry, &mirror->group) == s->point &&
+            is_absent(s, mirror->from))
+            return mirror;
     return NULL;
 }
 
@@ -153,7 +167,10 @@ static bool has_stopped(struct step *s)
         return false;
     await_machine(s, host->id);
     SAY(s, "%s does not respond, and may still run %s", scheduler_hostname(s->scheduler, host->id), unit);
-    ADVISE(s, "fleetctl list-machines");
+    if (host->state == MACHINE_LOST)
+        ADVISE(s, "fleetctl confirm-lost %s", scheduler_hostname(s->scheduler, host->id));
+    else
+        ADVISE(s, "fleetctl list-machines");
     return false;
 }
 
@@ -212,6 +229,13 @@ void points_take_reply(struct scheduler *scheduler, uint64_t request, const char
                 run->due_ms = 0;
 }
 
+void points_take_port(struct scheduler *scheduler, uint64_t request, int port)
+{
+    NAME_MAP_FOREACH (struct point_run, run, &scheduler->point_runs)
+        if (ports_take_reply(scheduler, &run->ports, request, port))
+            run->due_ms = 0;
+}
+
 /* ---- before the stop, in both directions ---- */
 
 static bool is_prepared(const struct step *s)
@@ -237,7 +261,7 @@ static bool has_running_job(const struct step *s, uint64_t wait_max_ms)
 
 static void review_preparing(struct step *s)
 {
-    if (is_prepared(s) && !has_running_job(s, WAIT_MAX_MS))
+    if (has_homes(s) && is_prepared(s) && !has_running_job(s, WAIT_MAX_MS))
         propose(s, POINT_COPYING, "");
 }
 
@@ -275,34 +299,23 @@ static void review_closing(struct step *s)
     Fleet__ChangePoint body =
         step_to(s->point->phase == POINT_CLOSING ? POINT_STOPPING : POINT_RETURN_STOPPING, "");
     struct err why = {0};
+    bool is_pending;
 
     if (!has_homes(s))
         return;
     (void)point_prepare(s->scheduler, s->point, &(struct err){0});
     SAY(s, "closing the routes");
-    if ((closure_judge(s->scheduler, s->point, &why) == CLOSURE_PENDING && age_ms(s) < CLOSING_MAX_MS) ||
-        has_running_job(s, 2 * CLOSING_MAX_MS))
+    is_pending = closure_judge(s->scheduler, s->point, &why) == CLOSURE_PENDING;
+    if (s->point->phase == POINT_CLOSING &&
+        !ports_look(s->scheduler, s->point, &s->run->ports, false, s->out))
+        is_pending = true;
+    if ((is_pending && age_ms(s) < CLOSING_MAX_MS) || has_running_job(s, 2 * CLOSING_MAX_MS))
         return;
-    body.leak = why.text;
+    body.leak = why.text[0] != '\0' ? why.text : s->run->ports.leak.text;
     propose_body(s, body);
 }
 
 /* ---- the update ---- */
-
-static void find_open_ports(const struct step *s, struct err *ret)
-{
-    _cleanup_(strlist_done) struct strlist names = {0};
-
-    point_add_instances(s->scheduler->registry, s->point->set, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        const struct registry_unit *unit = registry_unit(s->scheduler->registry, names.items[i]);
-        const struct host *host = host_find(s->scheduler->hosts, unit->target);
-
-        if (host != NULL && host->health.open_ports > 0 && service_is_offered(&unit->requirements->service))
-            (void)err_set(ret, -EBUSY, "%s has not closed the private ports of its units",
-                          scheduler_hostname(s->scheduler, host->id));
-    }
-}
 
 static void review_stopping(struct step *s)
 {
@@ -323,23 +336,30 @@ static void review_stopping(struct step *s)
 /* If the routes opened while a home is away, its mirror could take over with half of the update. */
 static void review_trying(struct step *s)
 {
-    const bool is_sealed = point_check_sealed(s->scheduler->registry, s->point, &(struct err){0}) == 0;
-    struct err why = {0}, leak = {0};
+    const bool is_sealed = s->point->leak[0] == '\0';
+    struct err why = {0};
     const enum trial_verdict verdict = point_judge_trial(s->scheduler, s->point, age_ms(s), &why);
-    Fleet__ChangePoint failure = step_to(POINT_RETURN_STOPPING, why.text);
+    Fleet__ChangePoint leak = step_to(POINT_TRYING, "");
+    int r;
 
     s->run->doing = why;
     ADVISE(s, "fleetctl rollback %s%s/", is_sealed ? "" : "--with-state ", application(s));
-    find_open_ports(s, &leak);
-    failure.leak = leak.text;
-    if (verdict == TRIAL_FAILED && is_sealed && leak.text[0] == '\0')
-        propose_body(s, failure);
-    else if (find_absent_home(s) != NULL || verdict == TRIAL_OPEN)
+    if (is_sealed)
+        (void)ports_look(s->scheduler, s->point, &s->run->ports, true, s->out);
+    leak.leak = s->run->ports.leak.text;
+    if (is_sealed && leak.leak[0] != '\0') {
+        propose_body(s, leak);
         return;
-    else if (verdict == TRIAL_FAILED)
-        propose_body(s, failure);
-    else
-        propose(s, POINT_KEPT, "");
+    }
+    if (verdict == TRIAL_FAILED && (is_sealed || find_absent_home(s) == NULL)) {
+        propose(s, POINT_RETURN_STOPPING, why.text);
+        return;
+    }
+    if (find_absent_home(s) != NULL || verdict == TRIAL_OPEN)
+        return;
+    r = run_tasks(s, MOVE_TASK_SYNC_POINT, "syncing the data", ATTEMPTS_MAX - 1, false);
+    if (r != 0)
+        propose(s, r > 0 ? POINT_KEPT : POINT_RETURN_STOPPING, r > 0 ? "" : s->run->doing.text);
 }
 
 static void review_kept(struct step *s)
@@ -349,9 +369,7 @@ static void review_kept(struct step *s)
 
     s->run->due_ms =
         s->scheduler->now_ms + earlier_ms(end_ms > now_ms ? end_ms - now_ms : UINT64_MAX, EXPIRY_CHECK_MS);
-    /* It may be the only way out of a failed release. */
-    if (now_ms >= end_ms && (s->point->outcome != POINT_FAILED ||
-                             point_judge_trial(s->scheduler, s->point, 0, &(struct err){0}) != TRIAL_FAILED))
+    if (now_ms >= end_ms && !point_is_way_out(s->scheduler->registry, s->point))
         propose(s, POINT_ENDED, "it is seven days old");
 }
 
@@ -410,7 +428,7 @@ static void review_exchanging(struct step *s)
         propose(s, POINT_RESTARTING, "");
         return;
     }
-    s->run->is_overdue = s->run->is_overdue || r < 0;
+    s->is_stuck = r < 0;
     absent = find_absent_home(s);
     if (absent != NULL)
         await_home(s, absent);
@@ -423,7 +441,7 @@ static void review_restarting(struct step *s)
 
     if (unit != NULL)
         SAY(s, "starting %s", unit);
-    if (unit == NULL || age_ms(s) >= RESTART_MAX_MS || (find_absent_home(s) != NULL && has_waited(s)))
+    if (unit == NULL || age_ms(s) >= RESTART_MAX_MS || find_absent_home(s) != NULL)
         propose(s, POINT_ENDED, "");
 }
 
@@ -447,7 +465,10 @@ static void review_ended(struct step *s)
 
 static void run_done(void *value)
 {
-    name_map_done(&((struct point_run *)value)->parts, NULL);
+    struct point_run *run = value;
+
+    name_map_done(&run->parts, NULL);
+    ports_done(&run->ports);
 }
 
 static struct point_run *update_run(struct scheduler *scheduler, const struct registry_point *point)
@@ -474,8 +495,6 @@ static struct point_run *update_run(struct scheduler *scheduler, const struct re
 /* Clients wait for the text, and the problems of the units depend on it. */
 static void announce(const struct step *s, const struct point_run *before)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
-
     if (streq(before->doing.text, s->run->doing.text) && before->is_overdue == s->run->is_overdue)
         return;
     NAME_MAP_FOREACH (const struct point_unit, entry, &s->point->units)
@@ -499,7 +518,7 @@ static void review(struct scheduler *scheduler, const struct registry_point *poi
         [POINT_RESTARTING] = review_restarting,
         [POINT_ENDED] = review_ended,
     };
-    struct step s = {scheduler, point, run, out, false};
+    struct step s = {.scheduler = scheduler, .point = point, .run = run, .out = out};
     const struct point_run before = *run;
 
     run->due_ms = scheduler->now_ms + ATTEMPT_POLL_MS;
@@ -507,9 +526,9 @@ static void review(struct scheduler *scheduler, const struct registry_point *poi
     phases[point->phase](&s);
     if (!s.awaits_machine)
         run->absent_ms = 0;
-    if (run->closed_ms != 0 && (scheduler->now_ms >= run->closed_ms + POINT_OVERRUN_MS ||
-                                (s.awaits_machine && scheduler->now_ms >= run->absent_ms + 2 * ABSENT_MS)))
-        run->is_overdue = true;
+    run->is_overdue =
+        run->closed_ms != 0 && (s.is_stuck || scheduler->now_ms >= run->closed_ms + POINT_OVERRUN_MS ||
+                                (s.awaits_machine && scheduler->now_ms >= run->absent_ms + 2 * ABSENT_MS));
     announce(&s, &before);
 }
 

@@ -10,6 +10,8 @@
 
 /* The reply to an EFFECT_MOVE_TASK. 'error' is NULL after a success. */
 void points_take_reply(struct scheduler *scheduler, uint64_t request, const char *error);
+/* The reply to an EFFECT_ASK_PORTS: the port, 0 if there is none, or -1 if the machine has not said. */
+void points_take_port(struct scheduler *scheduler, uint64_t request, int port);
 
 /* The controller (turn.c). */
 void points_review(struct scheduler *scheduler, struct effects *out);

@@ -35,8 +35,13 @@ const char *point_running_job(const struct scheduler *scheduler, const struct re
 static bool may_have(const struct scheduler *scheduler, const struct host *host,
                      const struct registry_unit *unit)
 {
-    if (host->state == MACHINE_LOST)
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    if (host->state == MACHINE_LOST && scheduler_needs_lease(unit))
         return scheduler_lease_end_ms(scheduler, host, unit) != 0;
+    if (host->state == MACHINE_LOST)
+        return unit->requirements->service.known.count > 0 && machine != NULL && machine->registered &&
+               !machine->lost_confirmed;
     return host_is_unknown(host) || host_may_have(host, unit->name);
 }
 

@@ -8,8 +8,9 @@
 /* The name of a job or command that is running; NULL: none is. */
 const char *point_running_job(const struct scheduler *scheduler, const struct registry_point *point);
 
-/* A unit that a machine may still have; NULL: there is none. A lost machine counts only while its lease may
- * hold. *ret_host is that machine. */
+/* A unit that a machine may still have; NULL: there is none. A lost machine counts while its lease may
+ * hold. Without a lease, it counts until "confirm-lost" if the unit can reach another one by Needs=.
+ * *ret_host is that machine. */
 const char *point_running_unit(const struct scheduler *scheduler, const struct registry_point *point,
                                const struct host **ret_host);
 

@@ -19,7 +19,9 @@ static const struct registry_content *next_content(const struct registry *regist
     if (entry == NULL || instance->desired == UNIT_STATE_INACTIVE)
         return NULL;
     if (!point_is_returning(point))
-        return entry->is_changed || entry->is_waiting ? registry_wanted_content(owner) : NULL;
+        return entry->is_changed || entry->is_waiting || point_stops_units(point)
+                   ? registry_wanted_content(owner)
+                   : NULL;
     if (instance->requirements->job.run_once && instance->desired == UNIT_STATE_LAUNCHED)
         return NULL;
     return earlier != instance->content || point_stops_units(point) ? earlier : NULL;

@@ -5,6 +5,7 @@
 
 #include "base/name_map.h"
 #include "fleetd/scheduler/move/attempt.h"
+#include "fleetd/scheduler/restore_points/ports.h"
 #include "raftstore/registry/restore_points/points.h"
 
 #define POINT_OVERRUN_MS (5 * 60000u) /* A longer stop is a problem. */
@@ -26,6 +27,7 @@ struct point_run {
     uint64_t absent_ms;    /* Since when it waits for a machine that does not respond; 0: it does not. */
     uint64_t due_ms;       /* Of its next review. */
     struct name_map parts; /* struct part_run, by the id of the move. */
+    struct port_looks ports;
     struct err doing;
     struct err remedy; /* The command that may end a wait which only a user or a machine's return ends. */
     bool is_overdue;

@@ -33,6 +33,7 @@
 #include "raftstore/registry/runs.h"
 #include "units/addon.h"
 #include "units/name.h"
+#include "units/privacy.h"
 #include "units/publish.h"
 #include "units/quadlet/quadlet.h"
 #include "units/text.h"
@@ -327,6 +328,15 @@ static void add_port(json_t *response, const char *name)
                             json_boolean(port_listener_exactly(number, colon + 1) == LISTENER_STRANGER));
 }
 
+static void add_open_port(json_t *response, const char *name)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    strlist_add_split(&words, name + strlen(OPEN_PORT_QUERY_PREFIX), ' ');
+    if (words.count > 0)
+        json_object_set_new(response, OPEN_PORT_KEY, json_integer(port_find_other(words.items[0], &words)));
+}
+
 /* A host that cannot tell may have the credential or secret. */
 static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json_t **ret)
 {
@@ -346,6 +356,10 @@ static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json
         }
         if (str_has_prefix(name, PORT_QUERY_PREFIX)) {
             add_port(*ret, name);
+            continue;
+        }
+        if (str_has_prefix(name, OPEN_PORT_QUERY_PREFIX)) {
+            add_open_port(*ret, name);
             continue;
         }
         may_have = is_secret || credstore_may_have(name);

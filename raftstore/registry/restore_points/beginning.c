@@ -40,6 +40,13 @@ int registry_points_check_change(struct registry *registry, const Fleet__UnitCha
 
     if (change->begins_point && (unit == NULL || !change->has_text || set_after(unit, change) == 0))
         return registry_refuse(registry, -ESTALE, "unit %s has changed in the meantime", change->name);
+    /* Some homes would have the old data and some the new one, and nothing would record that. */
+    if (point != NULL && change->destroy && point->phase == POINT_EXCHANGING)
+        return registry_refuse(registry, -EBUSY,
+                               "%s/ is returning to its restore point, and its data must not stay mixed: see "
+                               "fleetctl status %s/",
+                               point_application_name(registry, point->set),
+                               point_application_name(registry, point->set));
     if (point == NULL || change->destroy)
         return 0;
     if (unit == NULL || change->begins_point || set_after(unit, change) != unit->set ||

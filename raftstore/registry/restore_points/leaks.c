@@ -10,6 +10,7 @@
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/restore_points/points.h"
 #include "units/privacy.h"
+#include "units/quadlet/flags.h"
 
 static bool listens_on_network(const struct unit_file *file)
 {
@@ -20,17 +21,44 @@ static bool listens_on_network(const struct unit_file *file)
     return false;
 }
 
+static bool publishes_ports(const struct unit_file *file)
+{
+    _cleanup_(strlist_done) struct strlist flags = {0};
+
+    quadlet_own_flags(file, &flags);
+    return unit_file_get(file, NULL, "PublishPort") != NULL || quadlet_flag_last(&flags, "publish") != NULL ||
+           quadlet_flag_last(&flags, "publish-all") != NULL;
+}
+
+/* NULL: each is Podman's own, or comes with the unit. */
+static const char *find_outside_network(const struct quadlet *quadlet)
+{
+    static const char *const own[] = {"bridge", "host", "none", "pasta", "podman", "private", "slirp4netns"};
+
+    for (size_t i = 0; i < quadlet->networks.count; i++) {
+        const char *name = quadlet->networks.items[i];
+        bool is_own = str_has_suffix(name, ".network") || str_has_suffix(name, ".container");
+
+        for (size_t j = 0; j < ARRAY_SIZE(own); j++)
+            is_own = is_own || streq(name, own[j]);
+        if (!is_own)
+            return name;
+    }
+    return NULL;
+}
+
 int point_check_ports(const struct registry *registry, const char *unit, const struct requirements *r,
                       const struct unit_file *file, struct err *err)
 {
     const uint64_t setting = registry_setting_number(registry, SETTING_PRIVATE_PORTS);
     const struct service_rules *service = &r->service;
-    const bool has_host_network = r->quadlet != NULL && strlist_has(&r->quadlet->networks, "host");
 
-    if (r->quadlet != NULL &&
-        (r->quadlet->port_count > 0 || unit_file_get(file, NULL, "PublishPort") != NULL))
+    if (r->quadlet != NULL && publishes_ports(file))
         return err_set(err, -EBUSY, "%s has a port on its host (PublishPort=, or ports in a Compose file)",
                        unit);
+    if (r->quadlet != NULL && find_outside_network(r->quadlet) != NULL)
+        return err_set(err, -EBUSY, "%s is in the network %s, which others can join", unit,
+                       find_outside_network(r->quadlet));
     if (service->privacy == PRIVACY_NO)
         return err_set(err, -EBUSY, "%s has PrivatePorts=no", unit);
     if (r->quadlet != NULL && service_is_offered(service) && setting == PRIVATE_PORTS_NO)
@@ -40,7 +68,7 @@ int point_check_ports(const struct registry *registry, const char *unit, const s
         if (!privacy_closes(r, &service->ports[i], setting != PRIVATE_PORTS_NO, setting == PRIVATE_PORTS_ALL))
             return err_set(err, -EBUSY, "port %u of %s is open to all (PrivatePorts=yes closes it)",
                            service->ports[i].port, unit);
-    if (service->port_count == 0 && (has_host_network || listens_on_network(file)))
+    if (service->port_count == 0 && listens_on_network(file))
         return err_set(err, -EBUSY, "%s has ports on its host that Announce= does not name", unit);
     return 0;
 }

@@ -58,11 +58,20 @@ static void add_unless_excluded(const struct strlist *data, const struct strlist
             strlist_add(to, data->items[i]);
 }
 
+/* A mirror learns of a further unit that uses its data only in its next round. 0: the data has none. */
+static uint64_t find_mirror(const struct registry *registry, const char *machine_id,
+                            const struct strlist *data)
+{
+    for (const struct registry_move *mirror = registry->mirrors; mirror != NULL; mirror = mirror->next)
+        if (mirror->phase == MOVE_MIRRORING && mirror_has_data(mirror, machine_id, data))
+            return mirror->id;
+    return 0;
+}
+
 static int add_unit(const struct registry *registry, const struct registry_unit *unit,
                     const struct strlist *excluded, struct name_map *drafts, struct err *err)
 {
     const struct registry_home *home = registry_home_of(registry, unit);
-    const struct registry_move *mirror = registry_mirror_of(registry, unit->name);
     _cleanup_(strlist_done) struct strlist written = {0}, directories = {0};
     _cleanup_(freep) char *key = NULL;
     struct draft *draft;
@@ -81,7 +90,7 @@ static int add_unit(const struct registry *registry, const struct registry_unit 
                                               .has_unnamed = unit->requirements->state.has_unnamed},
                         "leave it out with RollbackExclude=", err) < 0)
         return -EBUSY;
-    key = xasprintf("%s %" PRIu64, home->machine_id, mirror != NULL ? mirror->id : 0);
+    key = xasprintf("%s %" PRIu64, home->machine_id, find_mirror(registry, home->machine_id, &directories));
     draft = NAME_MAP_ENSURE(drafts, key, struct draft);
     draft->machine_id = home->machine_id;
     strlist_add(&draft->units, unit->name);
@@ -113,6 +122,42 @@ static int check_draft(const struct registry *registry, const struct draft *draf
     return 0;
 }
 
+static bool is_drafted(const struct name_map *drafts, const char *data)
+{
+    NAME_MAP_FOREACH (const struct draft, draft, drafts)
+        if (state_is_within_any(data, &draft->all))
+            return true;
+    return false;
+}
+
+/* A unit must not write the directory that has a copy in it. Data without a home cannot be copied at all. */
+static int check_rest(const struct registry *registry, const struct registry_unit *unit,
+                      const struct strlist *excluded, const struct name_map *drafts, struct err *err)
+{
+    const struct state_rules *state = &unit->requirements->state;
+    const bool may_roam = !registry_is_sticky(registry, unit->requirements) && !unit->requirements->job.ends;
+
+    for (size_t i = 0; i < state->written.count; i++) {
+        const struct strlist one = {.items = &state->written.items[i], .count = 1};
+        _cleanup_(freep) char *what = state_describe_data(one.items[0]);
+
+        if (is_drafted(drafts, one.items[0]))
+            continue;
+        NAME_MAP_FOREACH (const struct draft, draft, drafts)
+            if (state_overlaps(&one, &draft->all))
+                return err_set(err, -EBUSY,
+                               "%s writes %s, which has the data of %s in it: leave out both or neither",
+                               unit->name, what, draft->units.items[0]);
+        if (may_roam && state_is_within_any(one.items[0], &state->directories) &&
+            !point_words_exclude(excluded, unit->name, one.items[0]))
+            return err_set(
+                err, -EBUSY,
+                "%s has data in %s, but no home: add Sticky=yes, or leave it out with RollbackExclude=",
+                unit->name, what);
+    }
+    return 0;
+}
+
 static int find_drafts(const struct registry *registry, uint64_t set, const struct strlist *excluded,
                        struct name_map *drafts, struct err *err)
 {
@@ -124,6 +169,9 @@ static int find_drafts(const struct registry *registry, uint64_t set, const stru
             return -EBUSY;
     NAME_MAP_FOREACH (const struct draft, draft, drafts)
         if (check_draft(registry, draft, &instances, err) < 0)
+            return -EBUSY;
+    for (size_t i = 0; i < instances.count; i++)
+        if (check_rest(registry, registry_unit(registry, instances.items[i]), excluded, drafts, err) < 0)
             return -EBUSY;
     return 0;
 }
@@ -163,20 +211,30 @@ const struct registry_move *point_part(const struct registry *registry, const st
     return NULL;
 }
 
-int point_check_whole(const struct registry *registry, const struct registry_point *point, struct err *err)
+int point_check_copies(const struct registry *registry, const struct registry_point *point, struct err *err)
 {
     for (size_t i = 0; i < point->part_count; i++) {
         const struct registry_move *part = find_part(registry, point->parts[i]);
-        const struct registry_machine *machine = part != NULL ? registry_machine(registry, part->from) : NULL;
 
         if (part == NULL)
             return err_set(err, -ESTALE, "one of its copies was deleted");
-        if (machine == NULL || !machine->registered)
-            return err_set(err, -ESTALE, "the home of %s was removed", move_unit(part));
         for (size_t j = 0; j < part->group.units.count; j++)
             if (registry_unit(registry, part->group.units.items[j]) != NULL && !is_at_home(registry, part, j))
-                return err_set(err, -ESTALE, "the data of %s has left %s", part->group.units.items[j],
-                               machine->hostname);
+                return err_set(err, -ESTALE, "the data of %s has left its home", part->group.units.items[j]);
+    }
+    return 0;
+}
+
+int point_check_whole(const struct registry *registry, const struct registry_point *point, struct err *err)
+{
+    if (point_check_copies(registry, point, err) < 0)
+        return -ESTALE;
+    for (size_t i = 0; i < point->part_count; i++) {
+        const struct registry_move *part = find_part(registry, point->parts[i]);
+        const struct registry_machine *machine = registry_machine(registry, part->from);
+
+        if (machine == NULL || !machine->registered)
+            return err_set(err, -ESTALE, "the home of %s was removed", move_unit(part));
     }
     return 0;
 }
@@ -234,11 +292,9 @@ void parts_join_mirrors(struct registry *registry, const struct registry_point *
 {
     for (size_t i = 0; i < point->part_count; i++) {
         struct registry_move *part = find_part(registry, point->parts[i]);
-        const struct registry_move *mirror =
-            part != NULL ? registry_mirror_of(registry, move_unit(part)) : NULL;
 
         if (part != NULL)
-            part->mirror_id = joins && mirror != NULL && streq(mirror->from, part->from) ? mirror->id : 0;
+            part->mirror_id = joins ? find_mirror(registry, part->from, &part->group.directories) : 0;
     }
 }
 

@@ -73,7 +73,7 @@ static int plan_early_return(const struct registry *registry, const struct regis
 {
     struct err why = {0};
 
-    if (point_check_whole(registry, point, &why) < 0)
+    if (point_check_copies(registry, point, &why) < 0)
         return err_set(err, -ESTALE, "the restore point is of no use, because %s", why.text);
     if (!may_discard && point_check_sealed(registry, point, &why) < 0)
         return err_set(err, -EPERM,
@@ -131,7 +131,8 @@ static void end_others(struct registry *registry, const struct registry_point *p
         if (other == point || other->set != point->set || other->phase != POINT_KEPT)
             continue;
         if (has_returned ? other->id > point->id
-                         : point->outcome == POINT_DONE || other->outcome == POINT_DONE)
+                         : other->outcome == POINT_DONE ||
+                               (point->outcome == POINT_DONE && !point_is_way_out(registry, other)))
             end_copies(registry, other, why);
     }
 }
@@ -204,8 +205,6 @@ static void begin_trial(struct registry *registry, struct registry_point *point)
         give_up(registry, point, err.text);
         return;
     }
-    if (point_check_sealed(registry, point, &err) < 0)
-        note_leak(point, err.text);
     versions_start_new(registry, point);
     parts_outdate_mirrors(registry, point);
     points_move(registry, point, POINT_TRYING);
@@ -230,9 +229,8 @@ static void fail_trial(struct registry *registry, struct registry_point *point,
 {
     struct err err = {0};
 
-    if (point_check_sealed(registry, point, &err) < 0)
-        note_leak(point, err.text);
-    if (point_check_whole(registry, point, &err) < 0 || (point->leak[0] != '\0' && !command->may_discard)) {
+    if (point_check_copies(registry, point, &err) < 0 ||
+        (!command->may_discard && point_check_sealed(registry, point, &err) < 0)) {
         open_routes(registry, point, POINT_FAILED, command->reason);
         note(registry, point, EVENT_POINT_FAILED, "not returning to the restore point", err.text);
         return;
@@ -356,6 +354,13 @@ int registry_apply_change_point(struct registry *registry, const Fleet__ChangePo
         parts_forget(registry, point, command->deleted_part);
         return 0;
     }
+    if (point != NULL && point->phase == POINT_TRYING && command->from == POINT_TRYING &&
+        command->to == POINT_TRYING) {
+        registry->version++;
+        registry->point_changes++;
+        note_leak(point, command->leak);
+        return 0;
+    }
     if (point == NULL || point->phase != command->from ||
         !point_may_move(point->phase, (enum point_phase)command->to))
         return registry_refuse(registry, -ESTALE, "%s", "the update has gone on in the meantime: try again");
@@ -409,6 +414,19 @@ void registry_points_review(struct registry *registry)
             end_copies(registry, point, err.text);
         if (point->phase == POINT_ENDED)
             parts_forget(registry, point, 0);
+    }
+}
+
+void registry_points_note_leaks(struct registry *registry)
+{
+    for (struct registry_point *point = registry->open_points; point != NULL; point = point->open_next) {
+        struct err err = {0};
+
+        if (point->phase != POINT_TRYING || point->leak[0] != '\0' ||
+            point_check_sealed(registry, point, &err) == 0)
+            continue;
+        note_leak(point, err.text);
+        registry->point_changes++;
     }
 }
 

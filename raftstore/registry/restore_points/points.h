@@ -125,6 +125,8 @@ const struct registry_point *registry_holding_point(const struct registry *regis
 const struct registry_point *registry_crossed_point(const struct registry *registry,
                                                     const struct registry_unit *unit,
                                                     const struct registry_revision *to);
+/* Whether its release has failed, and a unit has not been healthy since. */
+bool point_is_way_out(const struct registry *registry, const struct registry_point *point);
 /* Whether a return would bring this revision back. */
 bool registry_point_needs(const struct registry *registry, const struct registry_unit *unit,
                           const struct registry_revision *revision);
@@ -150,6 +152,8 @@ int point_check_data(const struct registry *registry, uint64_t set, const struct
 const struct registry_move *point_part(const struct registry *registry, const struct registry_point *point,
                                        size_t index);
 /* -ESTALE: a part is deleted, or is no longer beside the data. */
+int point_check_copies(const struct registry *registry, const struct registry_point *point, struct err *err);
+/* The same, or its home was removed. Until the routes open, a mirror can stand in for that home. */
 int point_check_whole(const struct registry *registry, const struct registry_point *point, struct err *err);
 
 /* ---- leaks.c: whether somebody outside can write while the routes are closed. Each says how, with -EBUSY.

@@ -30,10 +30,14 @@ static void set_state(struct registry *registry, const struct registry_unit *uni
 static void begin_watch(struct registry *registry, struct registry_unit *unit)
 {
     struct registry_revision *rollout = (struct registry_revision *)registry_rollout(unit);
+    const struct registry_unit *instance;
 
     if (rollout == NULL || rollout->state != ROLLOUT_RUNNING)
         return;
     rollout->since = registry->version;
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (instance->desired == UNIT_STATE_LAUNCHED && instance->generation < rollout->since)
+            registry_unit_touch(registry, find_unit(registry, instance->name));
     if (!rollout->deferred)
         rollout->url_stage = URLS_JUDGED;
     strlist_add(&registry->changes.units, unit->name);
@@ -149,12 +153,19 @@ void versions_destroy_removed(struct registry *registry, const struct registry_p
 static void reject(struct registry *registry, struct registry_unit *unit, const struct registry_point *point)
 {
     struct registry_revision *newest = (struct registry_revision *)registry_newest_revision(unit);
+    /* The reason may quote another unit's output, which a releaser of this one must not read. */
+    _cleanup_(freep) char *reason =
+        xstrdup(point->outcome != POINT_ABORTED && newest != NULL && rollout_is_paused_by_fault(newest)
+                    ? newest->reason
+                : point->was_opened || point->user[0] != '\0' ? point->reason
+                : point->outcome == POINT_ABORTED             ? "the update of its application has not begun"
+                                                              : "the update of its application has failed");
 
     if (newest == NULL || (point->was_opened && registry_rollout(unit) == NULL))
         return;
     newest->healthy = newest->healthy && point->was_opened;
     newest->deferred = false;
-    registry_rollout_set_state(registry, unit, ROLLOUT_FAILED, point->reason);
+    registry_rollout_set_state(registry, unit, ROLLOUT_FAILED, reason);
 }
 
 static bool has_other_instance(const struct registry *registry, const struct registry_unit *unit,
@@ -197,9 +208,11 @@ static bool gets_earlier_state(const struct registry_point *point, const struct 
 {
     if (entry->is_removed)
         return registry_wanted_state(unit) == UNIT_STATE_INACTIVE;
-    if (unit->requirements->job.run_once)
-        return entry->is_switched || (point->was_opened && has_other_file);
-    return entry->is_switched && !point->was_opened;
+    if (entry->is_switched)
+        return true;
+    /* The earlier file of an unloaded unit may be that of a failed release. */
+    return point->was_opened && has_other_file &&
+           (unit->requirements->job.run_once || entry->state == UNIT_STATE_INACTIVE);
 }
 
 /* A job does not run again, and has the result that belongs to the data. */

@@ -20,6 +20,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/jobs/dependents.h"
+#include "fleetd/scheduler/restore_points/driver.h"
 #include "fleetd/scheduler/state.h"
 #include "protocol/decode.h"
 
@@ -532,6 +533,7 @@ void carry_out(struct world *w, struct effects *effects)
         case EFFECT_SERVICES: do_services(w, effect); break;
         case EFFECT_LOG: w->logs++; break;
         case EFFECT_ANSWER: strlist_copy(&w->answer, &effect->names); break;
+        case EFFECT_ASK_PORTS: points_take_port(w->scheduler, effect->request, (int)w->open_port); break;
         case EFFECT_ASK_URLS: break;
         case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
         case EFFECT_PREPARE: do_prepare(w, effect); break;

@@ -116,9 +116,10 @@ struct world {
     struct strlist settled;   /* Names in EFFECT_SETTLED since world_forget(). */
     struct watched watched[16];
     size_t watched_count;
-    struct strlist answer;                             /* Of the last EFFECT_ANSWER. */
-    FILE *transcript;                                  /* All effects as text; may be NULL. */
-    uint64_t chance;                                   /* The state of the random generator. */
+    struct strlist answer; /* Of the last EFFECT_ANSWER. */
+    FILE *transcript;      /* All effects as text; may be NULL. */
+    uint64_t chance;       /* The state of the random generator. */
+    unsigned open_port;    /* On which each unit listens, although it does not announce it; 0: none. */
     void (*on_move_task)(const struct effect *effect); /* May be NULL. It must not call the scheduler. */
 };
 
