@@ -43,7 +43,7 @@ PLANS = [
     ("shop/", ".", "!shop-web.service is active"),
     ("--replace shop/", ".", "shop from snapshot 49a7d306.*Left out: the database shop of postgres/.* --database=shop$"),
     ("--replace shop/", 'unit("shop-web").updating = true', "!shop/ is being updated in one stop"),
-    ("--replace shop/", 'unit("blog-web").updating = true', "^shop-web.service on [^!]*$"),
+    ("--replace shop/", 'unit("blog-web").updating = true', "^shop-web.service on "),
     ("--replace --database=shop", '(.data[] | select(.application == "postgres")).updating = true', "!postgres/ is being updated"),
     ("--replace shop/", "needs", "Left out: the data of blog/"),
     ("--replace blog/", "needs", "concerns: shop-web.service\n"),
