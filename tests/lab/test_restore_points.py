@@ -5,8 +5,9 @@ from __future__ import annotations
 
 import subprocess
 
-from fleet import Cluster
-from lab import wait_until
+from fleet import TOP, Cluster
+from lab import Lab, wait_until
+from pages import Reader, form
 from test_probe_promises import begin
 from testing import lab_test
 
@@ -62,6 +63,11 @@ def assert_ends(result: subprocess.CompletedProcess[str], status: int, *words: s
     output = result.stdout + result.stderr
     print(output)
     assert result.returncode == status and all(word in output for word in words), output
+
+
+@lab_test(tier="story", topic="features", pages=["restore-points.md"])
+def test_the_guide_returns_with_the_data(lab: Lab) -> None:
+    Reader(form(lab), TOP / "docs/guide/restore-points.md").follow()
 
 
 @lab_test(tier="slow", hosts=3, deadline_s=400)

@@ -192,6 +192,27 @@ static enum trial_verdict judge_job(const struct registry_unit *job, uint64_t ag
     return TRIAL_OPEN;
 }
 
+/* A unit may fail after its own watch, while the routes are still closed for another one. */
+static enum trial_verdict judge_copies(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                       struct err *why)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++)
+        HOST_FOREACH (host, host_index_holders(&scheduler->index, instance->name)) {
+            const struct scheduler_report *report = host_report(host, instance->name);
+
+            if (!is_lasting(instance) || host->state != MACHINE_READY ||
+                !copy_is_current(report, instance, scheduler_generation_on(host, instance)) ||
+                !copy_is_failing(report))
+                continue;
+            (void)err_set(why, -EIO, "%s has failed on %s after its watch", instance->name,
+                          scheduler_hostname(scheduler, host->id));
+            return TRIAL_FAILED;
+        }
+    return TRIAL_PASSED;
+}
+
 static enum trial_verdict judge_rollout(const struct scheduler *scheduler, const struct registry_unit *unit,
                                         struct err *why)
 {
@@ -205,7 +226,7 @@ static enum trial_verdict judge_rollout(const struct scheduler *scheduler, const
         return TRIAL_FAILED;
     }
     if (registry_rollout(unit) == NULL)
-        return TRIAL_PASSED;
+        return judge_copies(scheduler, unit, why);
     (void)scheduler_rollout_progress(scheduler, unit->name, &progress);
     if (newest->state == ROLLOUT_PAUSED)
         (void)err_set(why, -EAGAIN, "the rollout of %s is paused (fleetctl resume %s)", unit->name,
