@@ -121,6 +121,7 @@ static const struct row {
     {"purge", 0, BOOL, FIELD(purge), NULL,
      "also delete the data and credentials that only this application has"},
     {"tag", 0, TEXT, FIELD(tag), "TAG", "release this tag (default: the last released one, resolved again)"},
+    {"resolved", 0, TEXT, FIELD(file), "FILE", "release the digests of the earlier pulls in this file"},
     {"fatal-warnings", 0, BOOL, FIELD(fatal_warnings), NULL, "exit with 1 if there is a warning"},
     {"message", 'm', TEXT, FIELD(message), "TEXT", "record this message in the history"},
     {"to", 0, INT, FIELD(to), "REVISION", "roll back to this revision (default: the last healthy one)"},

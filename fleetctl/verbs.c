@@ -304,9 +304,10 @@ const struct verb verbs[] = {
     {"release", VERBS_UPDATES, "UNIT|PATTERN...", "Roll out another tag of the containers' images",
      "Needs no files. Resolves the tag once, and updates all named containers that have ReleasedBy= in one "
      "transaction; jobs among them run again. Waits and exits like \"apply\". A later \"apply\" keeps the "
-     "release. For an application, write shop/.",
-     1, ANY, "No units given", "tag dry-run message label no-block deadline full output", .run = verb_release,
-     .use = APPLICATION_CHANGE, .examples = {"release --tag=1.4 shop/"}},
+     "release. For an application, write shop/. An operator can also release containers with "
+     "AutoUpdate=registry.",
+     1, ANY, "No units given", "tag resolved dry-run message label no-block deadline full output",
+     .run = verb_release, .use = APPLICATION_CHANGE, .examples = {"release --tag=1.4 shop/"}},
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
      "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given", "no-block full label",
      .run = verb_reload, .use = APPLICATION_CHANGE},

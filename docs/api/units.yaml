@@ -352,6 +352,10 @@ components:
         releaser: {type: string, description: "The user who has released it."}
         releasedBy: {$ref: Strings, description: "The ReleasedBy= of the newest revision."}
         releaseImage: {type: string, description: "With releasedBy: the image that a release without a tag resolves."}
+        taggedImage: {type: string, description: "The same for any container with a tag. Since 3.3.0, like the next three."}
+        autoUpdate: {type: boolean, description: "It has AutoUpdate=registry, or that label. An operator may release it."}
+        tagSpansMajors: {type: boolean, description: "taggedImage is a database, and its tag can move to another major version."}
+        writesMount: {type: boolean, description: "The container or pod can write to a named volume, or to a path of its host."}
         generation: {$ref: Count, description: "Increases with every change that is requested for the unit."}
         reason: {type: string, description: "Explains the placement, or why there is none."}
         labels: {$ref: Labels}

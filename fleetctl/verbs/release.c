@@ -26,6 +26,7 @@ struct release {
     struct cluster_units stored;
     struct strlist names;
     json_t *statement;
+    json_t *resolved;             /* The file of --resolved: responses of POST /pull, by image; or NULL. */
     json_t *ticket;               /* Of the first pull. */
     struct apply_request request; /* Without files. */
 };
@@ -35,6 +36,7 @@ static void release_done(struct release *release)
     cluster_units_done(&release->stored);
     strlist_done(&release->names);
     json_decref(release->statement);
+    json_decref(release->resolved);
     json_decref(release->ticket);
     apply_request_done(&release->request);
 }
@@ -46,14 +48,15 @@ static const json_t *stored_unit(const struct release *release, const char *name
 
 /* ---- the units ---- */
 
-/* A pattern or an application means only its containers with ReleasedBy=. Returns an enum ctl_exit. */
+/* A pattern or an application means its containers with ReleasedBy=. The marked ones often are other people's
+ * images, so it means those only if it has no others, and not with --tag. Returns an enum ctl_exit. */
 static int add_units(struct release *release, const char *arg)
 {
     const bool is_choice = cluster_units_is_choice(release->ctl, arg);
-    _cleanup_(strlist_done) struct strlist found = {0};
+    _cleanup_(strlist_done) struct strlist found = {0}, released = {0}, marked = {0};
     _cleanup_(freep) char *text = cluster_units_choice_text(release->ctl, arg);
+    const struct strlist *chosen;
     struct err err = {0};
-    size_t count = 0;
     int r = cluster_units_resolve(&release->stored, arg, &found, &err);
 
     for (size_t i = 0; i < found.count && r == 0; i++) {
@@ -64,17 +67,25 @@ static int add_units(struct release *release, const char *arg)
             cluster_units_say_missing(release->ctl, found.items[i]);
             return CTL_EXIT_NO_UNIT;
         }
-        if (json_object_get(unit, "releaseImage") == NULL ||
-            (is_choice && json_object_get(unit, "replicaOf") != NULL))
+        if (is_choice && json_object_get(unit, "replicaOf") != NULL)
             continue;
-        count++;
-        if (!strlist_has(&release->names, found.items[i]))
-            strlist_add(&release->names, found.items[i]);
+        if (json_object_get(unit, "releaseImage") != NULL)
+            strlist_add(&released, found.items[i]);
+        else if (ctl_api_flag(unit, "autoUpdate") && json_object_get(unit, "taggedImage") != NULL)
+            strlist_add(&marked, found.items[i]);
     }
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving units");
-    if (count > 0)
+    chosen = released.count > 0 || (is_choice && release->ctl->options.tag != NULL) ? &released : &marked;
+    for (size_t i = 0; i < chosen->count; i++)
+        if (!strlist_has(&release->names, chosen->items[i]))
+            strlist_add(&release->names, chosen->items[i]);
+    if (chosen->count > 0)
         return CTL_EXIT_DONE;
+    if (marked.count > 0)
+        return ctl_error("Nothing to release: %s has no container with ReleasedBy=; to give a container with "
+                         "AutoUpdate= another tag, name it, such as %s",
+                         text, marked.items[0]);
     return ctl_error("Nothing to release: %s %s no container with ReleasedBy=; add ReleasedBy=NAME to its "
                      "[X-Fleet], and apply it",
                      text, is_choice ? "has" : "is");
@@ -85,7 +96,10 @@ static int add_units(struct release *release, const char *arg)
 /* The caller owns the name. */
 static char *image_of(const struct release *release, const json_t *unit)
 {
-    const char *last = ctl_api_text(unit, "releaseImage"), *tag = release->ctl->options.tag;
+    /* An older fleetd sends only the first member. */
+    const char *last = json_string_value(json_object_get(unit, "releaseImage"))
+                           ?: ctl_api_text(unit, "taggedImage"),
+               *tag = release->ctl->options.tag;
     _cleanup_(freep) char *repository = quadlet_repository(last);
 
     return tag != NULL ? xasprintf("%s:%s", repository, tag) : xstrdup(last);
@@ -99,14 +113,23 @@ static int pull_unit(struct release *release, const char *name, json_t *pulls, j
     _cleanup_(freep) char *image = image_of(release, unit);
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:b, s:s, s:s*}", "release", true, "unit", name, "tag", release->ctl->options.tag);
+    const char *wanted = ctl_api_text(json_object_get(release->resolved, image), "digest");
     json_t *reply = json_object_get(pulls, image);
 
-    if (!pull_serves_all_units(reply)) {
+    if (release->resolved != NULL && !quadlet_digest_is_valid(wanted))
+        return err_set(err, -EINVAL, "%s has no digest for the image %s of unit %s",
+                       release->ctl->options.file, image, name);
+    if (!pull_serves_all_units(reply) && !streq(ctl_api_text(reply, "unit"), name)) {
         const int r =
             pull_resolve(release->ctl, body, image, prepare_timeout_ms(&requirements->prepare), &reply, err);
 
         if (r < 0)
             return r;
+        if (release->resolved != NULL && !streq(wanted, ctl_api_text(reply, "digest"))) {
+            json_decref(reply);
+            return err_set(err, -EINVAL, "the tag of %s no longer names %s, so nothing was changed", image,
+                           wanted);
+        }
         if (!streq(ctl_api_text(json_object_get(pulls, image), "digest"), ctl_api_text(reply, "digest")))
             print_line("Image %s is %s", image, ctl_api_text(reply, "digest"));
         fflush(stdout);
@@ -129,11 +152,13 @@ static void probe_present_urls(const struct release *release)
         url_probe_before_change(release->ctl, release->names.items[i]);
 }
 
-static int send_release(struct release *release, struct err *err)
+/* 'known' has pulls that need not be repeated, or is NULL. */
+static int send_release(struct release *release, json_t *known, struct err *err)
 {
     const struct ctl_options *o = &release->ctl->options;
     struct change_request *change = &release->request.change;
-    _cleanup_(json_decrefp) json_t *pulls = json_object(), *items = json_array(), *body = NULL, *reply = NULL;
+    _cleanup_(json_decrefp) json_t *pulls = json_copy(known) ?: json_object(), *items = json_array(),
+                                   *body = NULL, *reply = NULL;
     int r = 0;
 
     for (size_t i = 0; i < release->names.count && r == 0; i++)
@@ -167,16 +192,22 @@ static int begin(struct release *release, const struct strlist *args)
     /* An unset variable of a CI job must not release the last tag instead. */
     if (ctl->options.tag != NULL && release_check_tag(ctl->options.tag, &err) < 0)
         return ctl_usage("fleetctl release: --tag: %s", err.text);
+    if (ctl->options.file != NULL) {
+        release->resolved = json_load_file(ctl->options.file, 0, NULL);
+        if (!json_is_object(release->resolved))
+            return ctl_usage("fleetctl release: --resolved: %s is no readable file with a JSON object",
+                             ctl->options.file);
+    }
     cluster_units_init(&release->stored, ctl, 0, NULL);
     for (size_t i = 0; i < args->count && code == CTL_EXIT_DONE; i++)
         code = add_units(release, args->items[i]);
     if (code != CTL_EXIT_DONE)
         return code;
     release->statement = statement_new(&(struct strlist){.items = (char *[]){(char *)"."}, .count = 1});
-    r = send_release(release, &err);
+    r = send_release(release, release->resolved, &err);
     for (unsigned i = 1; i < ATTEMPTS_MAX && r < 0 && streq(ctl_api_reason(ctl->api), API_REASON_NOT_PULLED);
          i++)
-        r = send_release(release, &err);
+        r = send_release(release, NULL, &err);
     return r < 0 ? ctl_fail(&err, r, "Error releasing") : CTL_EXIT_DONE;
 }
 

@@ -15,6 +15,9 @@
     "postgres postgresql postgis pgvector timescaledb* mysql* mariadb percona* mongo mongodb* " \
     "elasticsearch opensearch influxdb rabbitmq"
 
+/* The major versions of these have two numbers. */
+#define TWO_NUMBERS "mysql* mariadb percona* mongo*"
+
 /* 'patterns' are separated by blanks. */
 static bool matches(const char *text, const char *patterns, int flags)
 {
@@ -47,8 +50,8 @@ char *quadlet_major_version(const char *image)
     size = strspn(tag, DIGITS);
     if (size == 0)
         return xstrndup(name, strlen(name) - (str_has_suffix(name, ":latest") ? strlen(":latest") : 0));
-    if (tag[size] == '.' && matches(basename(repository), "mysql* mariadb percona* mongo*", 0))
-        size += 1 + strspn(tag + size + 1, DIGITS); /* Their major versions have two numbers. */
+    if (tag[size] == '.' && matches(basename(repository), TWO_NUMBERS, 0))
+        size += 1 + strspn(tag + size + 1, DIGITS);
     return xasprintf("%s:%.*s", basename(repository), (int)size, tag);
 }
 
@@ -57,6 +60,18 @@ bool quadlet_is_database(const char *program)
     _cleanup_(freep) char *repository = quadlet_repository(program);
 
     return matches(repository, DATABASES, 0);
+}
+
+bool quadlet_tag_spans_majors(const char *image)
+{
+    _cleanup_(freep) char *program = quadlet_major_version(image), *name = quadlet_repository(program);
+    const char *version = program + strlen(name);
+
+    if (!quadlet_is_database(program))
+        return false;
+    if (version[0] != ':' || strspn(version + 1, DIGITS) == 0)
+        return true;
+    return matches(name, TWO_NUMBERS, 0) && strchr(version, '.') == NULL;
 }
 
 char *quadlet_program(const struct unit_file *file, const struct quadlet *quadlet)

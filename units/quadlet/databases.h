@@ -16,5 +16,9 @@ char *quadlet_program(const struct unit_file *file, const struct quadlet *quadle
 /* Whether another major version of the program may not read its data. */
 bool quadlet_is_database(const char *program);
 
+/* Whether the image is a database, and its tag can move to another major version: postgres:latest, mysql:8.
+ */
+bool quadlet_tag_spans_majors(const char *image);
+
 /* Whether a variable or flag with this name sets a program's data directory, as PGDATA does. */
 bool quadlet_names_data(const char *name);

@@ -11,6 +11,7 @@
 #include "units/text.h"
 
 #define ALPHANUMERIC    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+#define POLICY_LABEL    "io.containers.autoupdate="
 #define CLIENTS_MAX     16
 #define CLIENT_NAME_MAX 64u  /* As in a certificate. */
 #define TAG_MAX         128u /* OCI Distribution Specification, "Pulling manifests". */
@@ -36,6 +37,20 @@ const char *release_parse_clients(struct requirements *r, const char *value)
         strlist_add(&r->released_by, names.items[i]);
     }
     return NULL;
+}
+
+/* As in Podman's generator, a label replaces an earlier one, and AutoUpdate= is the first. */
+bool release_is_marked(const struct unit_file *file)
+{
+    _cleanup_(freep) char *option = quadlet_last(file, "Container", "AutoUpdate");
+    _cleanup_(strlist_done) struct strlist labels = {0};
+    const char *policy = option;
+
+    quadlet_list(file, "Container", "Label", &labels);
+    for (size_t i = 0; i < labels.count; i++)
+        if (str_has_prefix(labels.items[i], POLICY_LABEL))
+            policy = labels.items[i] + strlen(POLICY_LABEL);
+    return streq(policy, "registry");
 }
 
 int release_check_tag(const char *tag, struct err *err)

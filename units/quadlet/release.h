@@ -16,6 +16,10 @@ const char *release_parse_clients(struct requirements *r, const char *value);
 /* Refuses ReleasedBy= where there is no tag to resolve, and a release with an invalid tag: -EINVAL. */
 int release_check(const struct requirements *r, struct err *err);
 
+/* Whether the container has AutoUpdate=registry, or Podman's label for it. An operator may release a marked
+ * container without ReleasedBy=. fleetd itself never acts on the mark. */
+bool release_is_marked(const struct unit_file *file);
+
 /* Refuses a text that cannot be the tag of an image: -EINVAL. */
 int release_check_tag(const char *tag, struct err *err);
 

@@ -131,8 +131,17 @@ static void check_image(const struct finder *f, const char *value)
 
 static void check_auto_update(const struct finder *f, const char *value)
 {
-    warn(f, xstrdup("AutoUpdate= is ignored, because it would restart containers outside of rollouts"),
-         "run fleetctl apply --pull, for example from a timer");
+    if (!streq(value, "registry"))
+        warn(f, xasprintf("AutoUpdate=%.40s is ignored", value),
+             "write AutoUpdate=registry for the add-on updates, or run fleetctl apply --pull");
+    else if (!quadlet_has_tag(f->requirements->quadlet))
+        warn(
+            f,
+            xstrdup("AutoUpdate= is ignored, because the add-on updates can only follow a tag in a registry"),
+            "write Image=REGISTRY/NAME:TAG, or remove the line");
+    else
+        warn(f, xstrdup("AutoUpdate= is ignored unless the cluster has the add-on updates"),
+             "if it does not, run fleetctl add --now updates");
 }
 
 static void check_pull(const struct finder *f, const char *value)

@@ -31,7 +31,7 @@ int api_release_find(const struct api_request *request, const char *name, const 
     if (template != NULL)
         return err_set(err, -EINVAL, "unit %s is a replica: release its template %s", name, template->name);
     /* An older version may have stored the option in any unit. */
-    if (api_wanted_requirements(unit)->released_by.count == 0 ||
+    if ((api_wanted_requirements(unit)->released_by.count == 0 && !api_is_marked(unit)) ||
         !quadlet_has_tag(api_wanted_requirements(unit)->quadlet))
         return err_set(
             err, -EINVAL,

@@ -7,7 +7,9 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/contents.h"
 #include "units/name.h"
+#include "units/quadlet/release.h"
 
 bool api_is_releaser(const struct api_request *request)
 {
@@ -17,6 +19,15 @@ bool api_is_releaser(const struct api_request *request)
 const struct requirements *api_wanted_requirements(const struct registry_unit *unit)
 {
     return registry_requirements(unit, registry_wanted_content(unit));
+}
+
+bool api_is_marked(const struct registry_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        api_wanted_requirements(unit)->quadlet != NULL ? registry_content_parse(registry_wanted_content(unit))
+                                                       : NULL;
+
+    return file != NULL && release_is_marked(file);
 }
 
 bool api_sees(const struct api_request *request, const char *name)

@@ -11,6 +11,9 @@ bool api_is_releaser(const struct api_request *request);
 /* The requirements of the unit's newest revision. Their ReleasedBy= counts. Borrowed. */
 const struct requirements *api_wanted_requirements(const struct registry_unit *unit);
 
+/* Whether the newest revision is marked for automatic updates. That gives a releaser no right. */
+bool api_is_marked(const struct registry_unit *unit);
+
 /* Whether the caller may know of this unit. An instance that does not exist counts like its template. */
 bool api_sees(const struct api_request *request, const char *name);
 

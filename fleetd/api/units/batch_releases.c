@@ -16,6 +16,8 @@ static void consider(const struct requirements *own, const struct registry_unit 
         !strlist_has_all(&other->released_by, &own->released_by) ||
         !strlist_has_all(&own->released_by, &other->released_by) || registry_newest_revision(unit) == NULL)
         return;
+    if (own->released_by.count == 0 && !api_is_marked(unit))
+        return;
     /* A job keeps a release that has failed, while the services were rolled back. */
     if (*best != NULL && (*best)->requirements->job.ends != other->job.ends) {
         *best = other->job.ends ? *best : unit;
@@ -31,7 +33,7 @@ const struct registry_unit *batch_find_released(const struct batch *batch, const
     char id[REGISTRY_SET_KEY_SIZE];
 
     if (!item->created || item->set == 0 || item->requirements == NULL ||
-        item->requirements->released_by.count == 0 || !quadlet_has_tag(item->requirements->quadlet))
+        !quadlet_has_tag(item->requirements->quadlet))
         return NULL;
     registry_set_key(item->set, id);
     REGISTRY_FOREACH (unit, batch->registry, INDEX_SET, id)

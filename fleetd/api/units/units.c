@@ -19,6 +19,7 @@
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
+#include "units/quadlet/databases.h"
 #include "units/quadlet/release.h"
 
 /* ---- reading ---- */
@@ -79,16 +80,27 @@ static void set_replicas(json_t *json, const struct registry_unit *template)
     http_json_set_array(json, "replicaUnits", names);
 }
 
+static bool writes_mount(const struct quadlet *quadlet)
+{
+    for (size_t i = 0; quadlet != NULL && i < quadlet->mount_count; i++)
+        if (quadlet->mounts[i].is_writable && quadlet->mounts[i].source[0] != '\0')
+            return true;
+    return false;
+}
+
 /* A release starts from the newest revision, which the unit may not have yet. */
-static void set_released_by(json_t *json, const struct registry_unit *unit)
+static void set_release_facts(json_t *json, const struct registry_unit *unit)
 {
     const struct requirements *wanted = api_wanted_requirements(unit);
-    _cleanup_(freep) char *image = wanted->released_by.count > 0 && quadlet_has_tag(wanted->quadlet)
-                                       ? release_image(wanted->quadlet, "")
-                                       : NULL;
+    _cleanup_(freep) char *image =
+        quadlet_has_tag(wanted->quadlet) ? release_image(wanted->quadlet, "") : NULL;
 
     http_json_set_array(json, "releasedBy", http_json_texts(&wanted->released_by));
-    http_json_set_text(json, "releaseImage", image);
+    http_json_set_text(json, "releaseImage", wanted->released_by.count > 0 ? image : NULL);
+    http_json_set_text(json, "taggedImage", image);
+    http_json_set_if_true(json, "autoUpdate", api_is_marked(unit));
+    http_json_set_if_true(json, "tagSpansMajors", image != NULL && quadlet_tag_spans_majors(image));
+    http_json_set_if_true(json, "writesMount", writes_mount(wanted->quadlet));
 }
 
 static json_t *unit_json(const struct api_request *request, const struct registry_unit *unit)
@@ -109,7 +121,7 @@ static json_t *unit_json(const struct api_request *request, const struct registr
     http_json_set_array(json, "options", options_json(unit));
     api_labels_set(json, unit);
     api_image_describe(json, unit, unit->content);
-    set_released_by(json, unit);
+    set_release_facts(json, unit);
     if (unit_name_is_template(unit->name) && (unit->requirements->has_replicas || unit->replicas.scaled))
         set_replicas(json, unit);
     if (template != NULL)

@@ -192,6 +192,31 @@ static void a_release_is_one_transaction(void **state)
     assert_release(world, WEB, "v3", DIGEST("c"));
 }
 
+#define MARKED(name) CONTAINER(name, "wiki:3") "[Container]\nAutoUpdate=registry\n"
+#define PULL_WIKI    "{\"release\":true,\"unit\":\"wiki.service\"}"
+
+static void only_an_operator_releases_a_marked_container(void **state)
+{
+    struct world *world = *state;
+    _cleanup_(freep) char *ticket = NULL, *body = NULL;
+
+    apply(world, "/wiki", "wiki.service", CONTAINER("wiki", "wiki:3"), NULL);
+    assert_int_equal(send_as(world, &root, "POST", "pull", PULL_WIKI), 400);
+    apply(world, "/wiki", "wiki.service", MARKED("wiki"), NULL);
+    assert_int_equal(send_as(world, &ci, "POST", "pull", PULL_WIKI), 404);
+    assert_int_equal(send_as(world, &root, "POST", "pull", PULL_WIKI), 0);
+    unit_answers(world, "{\"digest\":\"" DIGEST("b") "\"}", NULL);
+    ticket = member(world, "ticket");
+    body = xasprintf(
+        "{\"ticket\":\"%s\",\"units\":[{\"name\":\"wiki.service\",\"digest\":\"" DIGEST("b") "\"}]}", ticket);
+    assert_int_equal(send_as(world, &ci, "POST", "releases", body), 404);
+    assert_int_equal(send_as(world, &root, "POST", "releases", body), 200);
+
+    apply(world, "/wiki", "wiki.service", MARKED("wiki"), "worker.service", MARKED("worker"), NULL);
+    assert_release(world, "wiki.service", "3", DIGEST("b"));
+    assert_release(world, "worker.service", "3", DIGEST("b"));
+}
+
 static void a_dry_run_changes_nothing(void **state)
 {
     struct world *world = *state;
@@ -891,6 +916,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SHOP(a_release_is_one_transaction),
+        SHOP(only_an_operator_releases_a_marked_container),
         SHOP(a_dry_run_changes_nothing),
         SHOP(apply_keeps_the_release_until_the_image_changes),
         SHOP(a_new_unit_gets_the_release_of_its_application),

@@ -13,6 +13,8 @@
 #include "units/check.h"
 #include "units/files/named_paths.h"
 #include "units/privacy.h"
+#include "units/quadlet/databases.h"
+#include "units/quadlet/release.h"
 #include "units/quadlet/restriction.h"
 #include "units/requirements.h"
 #include "units/restart.h"
@@ -420,13 +422,62 @@ static void assert_warns(const char *file_name, const char *text, const char *pa
     assert_says(text, all.text, part);
 }
 
+static void test_the_mark_of_automatic_updates(void **state)
+{
+    static const struct {
+        const char *lines;
+        bool is_marked;
+    } cases[] = {
+        {"", false},
+        {"AutoUpdate=registry", true},
+        {"AutoUpdate=local", false},
+        {"AutoUpdate=registry\nAutoUpdate=", false},
+        {"Label=a=b \"io.containers.autoupdate=registry\"", true},
+        {"Label=io.containers.autoupdate=registry\nLabel=", false},
+        {"Label=io.containers.autoupdate.authfile=registry", false},
+        {"Label=io.containers.autoupdate=disabled\nAutoUpdate=registry", false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf("[Container]\n%s\n", cases[i].lines);
+        _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+        assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+        if (release_is_marked(file) != cases[i].is_marked)
+            fail_msg("%s", text);
+    }
+}
+
+static void test_tags_that_span_major_versions(void **state)
+{
+    static const char *const spanning[] = {"postgres",
+                                           "docker.io/library/postgres:latest",
+                                           "host:5000/postgres",
+                                           "postgres:alpine",
+                                           "mysql:8",
+                                           "mariadb:lts",
+                                           "mongo:7-jammy"},
+                             *const others[] = {
+                                 "postgres:17", "postgres:17.2-alpine", "pgvector/pgvector:pg17",
+                                 "mysql:8.4",   "host:5000/wiki",       "postgres/wiki:latest"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(spanning); i++)
+        if (!quadlet_tag_spans_majors(spanning[i]))
+            fail_msg("%s", spanning[i]);
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+        if (quadlet_tag_spans_majors(others[i]))
+            fail_msg("%s", others[i]);
+}
+
 #define RELEASED "\n[X-Fleet]\nReleasedBy=ci"
 
 static void test_warnings(void **state)
 {
     static const char *const cases[][2] = {
         {"HealthRetries=3\nEnvironmentFile=a.env\nVolume=a-%i:/a\n[Install]\nWantedBy=default.target", ""},
-        {"AutoUpdate=registry", "apply --pull"},
+        {"AutoUpdate=registry", "fleetctl add --now updates"},
+        {"AutoUpdate=registry\nImage=localhost/web\nPull=never", "can only follow a tag"},
+        {"AutoUpdate=local", "AutoUpdate=local is ignored"},
         {"Pull=newer", "apply --pull"},
         {"Volume=%h/a:/a\nVolume=%h/b:/b", "%h is /root"},
         {"Volume=/srv/web:/data", "StateDirectory=NAME"},
@@ -519,6 +570,8 @@ int main(void)
         cmocka_unit_test(test_relative_paths_are_files_of_the_unit),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_the_stored_form_must_fit_the_name),
+        cmocka_unit_test(test_the_mark_of_automatic_updates),
+        cmocka_unit_test(test_tags_that_span_major_versions),
         cmocka_unit_test(test_warnings),
         cmocka_unit_test(test_plain_run),
     };
