@@ -46,7 +46,13 @@ bool release_is_marked(const struct unit_file *file)
     _cleanup_(strlist_done) struct strlist labels = {0};
     const char *policy = option;
 
-    quadlet_list(file, "Container", "Label", &labels);
+    UNIT_OPTION_FOREACH (label, file, "Container", "Label") {
+        _cleanup_(freep) char *line = xfleet_join_lines(label->value);
+
+        if (line[0] == '\0')
+            strlist_done(&labels);
+        text_split_words(line, false, &labels);
+    }
     for (size_t i = 0; i < labels.count; i++)
         if (str_has_prefix(labels.items[i], POLICY_LABEL))
             policy = labels.items[i] + strlen(POLICY_LABEL);

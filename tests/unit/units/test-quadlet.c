@@ -476,7 +476,7 @@ static void test_warnings(void **state)
     static const char *const cases[][2] = {
         {"HealthRetries=3\nEnvironmentFile=a.env\nVolume=a-%i:/a\n[Install]\nWantedBy=default.target", ""},
         {"AutoUpdate=registry", "fleetctl add --now updates"},
-        {"AutoUpdate=registry\nImage=localhost/web\nPull=never", "can only follow a tag"},
+        {"AutoUpdate=registry\nImage=example.org/web@" DIGEST, "can only follow a tag"},
         {"AutoUpdate=local", "AutoUpdate=local is ignored"},
         {"Pull=newer", "apply --pull"},
         {"Volume=%h/a:/a\nVolume=%h/b:/b", "%h is /root"},
