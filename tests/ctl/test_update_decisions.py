@@ -170,11 +170,15 @@ def test_updates_send_each_notice_once(b: Bench) -> None:
         (wiki(resolved={WIKI: {"digest": OLD}}, notices=[seen(), FAILED, delayed]),
          ["clear newer-image", "clear update-failed.aaaaaaaaaaaa", "clear update-delayed"]),
         (wiki(bad, attempt=tried(1)), ["warning update-failed.aaaaaaaaaaaa", "clear newer-image"]),
+        (wiki(bad), ["warning update-failed.aaaaaaaaaaaa", "clear newer-image"]),
+        (wiki(bad, notices=[seen(OTHER)]), ["info update-failed.aaaaaaaaaaaa", "clear newer-image"]),
+        (wiki(notices=[delayed], settings={"minAge": "0"}), ["info newer-image"]),
         (wiki(bad, notices=[FAILED]), []),
         (wiki(bad, notices=[FAILED], containers=[container("a"), container()]), []),
         (wiki(bad, notices=[FAILED], resolved={}), []),
         (wiki(bad, notices=[FAILED], resolved=REFUSED), ["info 3d update-delayed"]),
-        (wiki(bad, notices=[FAILED], resolved={WIKI: {"digest": OTHER}}), ["info newer-image", "clear update-failed.aaaaaaaaaaaa"]),
+        (wiki(bad, notices=[FAILED], resolved={WIKI: {"digest": OTHER}}),
+         ["info newer-image", "clear update-failed.aaaaaaaaaaaa"]),
         (wiki(notices=[seen(), delayed], resolved=REFUSED), []),
         (wiki(notices=[seen(), delayed], attempt=tried(1)), []),
         (wiki(hasData=True), ["warning update-held.aaaaaaaaaaaa"]),
@@ -209,12 +213,14 @@ def test_updates_find_containers_and_data(b: Bench) -> None:
     table(b, "survey", 'survey("update")[0].containers[0].withState', [
         (cluster(unit("web.service", *(f"X-Fleet RollbackWithState {value}" for value in values))), expected)
         for values, expected in [([], None), (["True"], "yes"), (["yes", "off"], "no"), (["yes", ""], None)]])
-    rows = [cluster(unit(), unit("worker.service"), plain), cluster(unit("web@1.service", replicaOf="web@.service"), unit("web@.service")),
+    rows = [cluster(unit(), unit("worker.service"), plain),
+            cluster(unit("web@1.service", replicaOf="web@.service"), unit("web@.service")),
             cluster(unit(taggedImage=None)), cluster(unit("alone.service")), cluster(plain)]
     for mode, expected in {"update": [["1 web.service"], ["1 web@.service"], [], ["none alone.service"], []],
                            "notify": [["1 db.service", "1 web.service"], ["1 web@.service"], [], ["none alone.service"],
                                       ["1 db.service"]]}.items():
         table(b, "survey", f'[survey("{mode}")[] | .id + " " + queries("{mode}"; {{}}).body.unit]', list(zip(rows, expected)))
+    table(b, "survey", 'survey("notify")', [(cluster(unit("alone.service", "Service Type oneshot")), [])])
     table(b, "survey", f'[survey("update")[] | queries("update"; {json.dumps(REFUSED)})]', [(rows[0], [])])
 
 

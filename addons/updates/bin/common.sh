@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# The working directory has the files of one night. All that must outlast it is in the cluster: notices, and the record of releases.
+# The working directory has the files of one night. What must outlast it is in notices, and in the record of releases.
 set -euo pipefail
 shopt -s inherit_errexit
 

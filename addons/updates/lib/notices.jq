@@ -15,10 +15,12 @@ def kept($topic): first(.notices[] | select(.topic == $topic) | {topic, text});
 
 def newer: {topic: "newer-image", text: "\(.digest) is the new \(.image)"};
 
+# Each attempt begins with the notice newer-image. Without that, the tag has returned to a digest that has had its alert.
 def failed:
     "update-failed.\(.digest | short)" as $topic
+    | newer.text as $newer
     | first(kept($topic),
-            {$topic, severity: "warning",
+            {$topic, severity: (if any(kept("newer-image"); .text == $newer) then "warning" else "info" end),
              text: ("\(.image) (\(.digest | short)) has failed, and is skipped until the tag moves; "
                     + "to try it again: fleetctl release \(.units | join(" "))" + if .reason then "; \(.reason)" else "" end)});
 
@@ -32,6 +34,7 @@ def wanted($silence):
     elif .outcome == "delayed"
     then (if .digest then newer else .notices[] | select(.topic != "update-delayed") | {topic, text} end),
          first(kept("update-delayed"), {topic: "update-delayed", ttl: $silence, text: .reason})
+    elif .outcome == "due" then newer, (.notices[] | select(.topic != "newer-image") | {topic, text})
     elif .outcome == "failed" then failed
     elif .outcome == "held"
     then newer, {topic: "update-held.\(.digest | short)", severity: "warning", text: "newer image \(.image), but \(.reason)"}

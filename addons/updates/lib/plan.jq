@@ -49,7 +49,8 @@ def is_ripe($settings):
 def has_failed_before: (.digest | short) as $short | any(.notices[]; .topic == "update-failed.\($short)");
 
 # The release that tonight's attempt has made; null: it has made none.
-def attempted: .attempt as $attempt | first((.releases[]? | select($attempt != null and .number > $attempt.after and is_own)), null);
+def attempted:
+    .attempt as $attempt | first((.releases[]? | select($attempt != null and .number > $attempt.after and is_own)), null);
 
 # A rollout that ends well can still leave a site that does not serve. Only the client's exit status says so.
 def all_failures:
@@ -68,7 +69,8 @@ def hold($app; $settings):
     end;
 
 def obstacle($settings):
-    if .releases[0] | . != null and is_users_rollback then "a user has rolled the application back; the next apply or release ends that"
+    if .releases[0] | . != null and is_users_rollback
+    then "a user has rolled the application back; the next apply or release ends that"
     elif is_running | not then "the application is not running"
     elif .releases[0] | . != null and is_open then "another release has not ended"
     elif .attempt != null or .releases[0].created > $settings.now then "the application has changed during this run"
@@ -97,7 +99,8 @@ def outcome($app; $failures; $named; $settings):
       # Images that have changed together may need each other.
       elif any($failures[]; any(.digests[]; . == $short) and any(.culprits[]; IN($named[])))
       then ["waiting", "another image of its release has failed"]
-      elif is_ripe($settings) | not then ["waiting", "the tag has not named it for MIN_AGE=\($settings.minAge) yet", $settings.minAge]
+      elif is_ripe($settings) | not
+      then ["waiting", "the tag has not named it for MIN_AGE=\($settings.minAge) yet", $settings.minAge]
       else ["due"]
       end
     | {outcome: .[0], reason: .[1], awaitedAge: .[2]};
@@ -117,7 +120,8 @@ def plan($settings):
     | [$images[].digest | values | short] as $named
     | $images | map(. + outcome($app; $failures; $named; $settings))
     | map(select(.outcome == "due")) as $due
-    | {name: $app.name, untagged: $app.untagged, notices: $app.notices, images: map(.units = [.containers[].name] | del(.containers, .unmarked)),
+    | {name: $app.name, untagged: $app.untagged, notices: $app.notices,
+       images: map(.units = [.containers[].name] | del(.containers, .unmarked)),
        release: (if $due == [] then null
                  else {units: [$due[].containers[].name], digests: [$due[].digest | short], after: ($app.releases[0].number // 0),
                        message: release_message([$due[].digest])}

@@ -32,5 +32,6 @@ def failures:
        | select((.verdict | IN("failed", "rolled-back")) or .undoneBy
                 or (is_own and (.verdict == "unknown" or (.number + 1 | IN($rollbacks[])))))
        | digests($histories) as $digests
-       | [image_changes($histories)[] | select((.state == "failed" or (.failed // []) != []) and (.takenAlong | not)).imageDigest | short]
+       | [image_changes($histories)[] | select((.state == "failed" or (.failed // []) != []) and (.takenAlong | not))
+          | .imageDigest | short]
        | {$digests, culprits: (if . == [] then $digests else unique end)}];

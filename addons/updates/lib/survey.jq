@@ -15,25 +15,29 @@ def switch($name):
 # "db" for db.service, db@1.service and db:alias.
 def service: sub("[@:].*|\\.service$"; "");
 
+def is_job: option("Service"; "Type") | last == "oneshot";
+
 def container($mode):
     {name, image: .taggedImage, digest: .imageDigest, isMarked: (.autoUpdate == true),
      isFollowed: (.autoUpdate == true or $mode == "notify"), spansMajors: (.tagSpansMajors == true),
-     isJob: (option("Service"; "Type") | last == "oneshot"), withState: switch("RollbackWithState"),
+     isJob: is_job, withState: switch("RollbackWithState"),
      hasFailureRule: (option("X-Fleet"; "UpdateOnFailure") != [])}
     + if $mode == "notify" then {options} else {} end;
 
 # A migration can also reach the data of another application, such as that of the add-on postgres.
 def with_data:
     [.[] | select(.hasData).units[].name | service] as $keepers
-    | map(.hasData = (.hasData or any(.units[] | option("X-Fleet"; "Needs")[] | splits("\\s+") | service; IN($keepers[]))));
+    | map(.hasData = (.hasData
+                      or any(.units[] | option("X-Fleet"; "Needs")[] | splits("\\s+") | service; IN($keepers[]))));
 
-# The input has the lists "units", "applications", "data" and "notices" of the API. The units outside of applications get the ID "none".
+# The input has the lists "units", "applications", "data" and "notices" of the API. The services outside of applications get the ID
+# "none". A job there is that of a "fleetctl run", and may have its model's label.
 def survey($mode):
     INDEX(.units[]; .name) as $units
     | INDEX(.data[]; .name) as $sticky
     | [.notices[] | select(.author == "updates.service" and .name != .author)] as $notices
     | INDEX(.applications[].units[]?; .) as $members
-    | .applications + [{id: "none", units: [.units[].name | select($members[.] | not)]}]
+    | .applications + [{id: "none", units: [.units[] | select($members[.name] or is_job | not).name]}]
     | map(.units = [$units[.units[]?] | values]
           | .hasData = any(.units[]; $sticky[.name] or .writesMount or option("Service"; "StateDirectory") != []))
     | with_data
@@ -55,7 +59,8 @@ def queries($mode; $resolved):
 
 # An entry of the file for "fleetctl release --resolved". The input is the request.
 def resolution($first; $last):
-    if $last.digest // "" | test("\\Asha256:[0-9a-f]{64}\\z") then {unit, digest: $last.digest, trusted: $last.trusted, ticket: $first.ticket}
+    if $last.digest // "" | test("\\Asha256:[0-9a-f]{64}\\z")
+    then {unit, digest: $last.digest, trusted: $last.trusted, ticket: $first.ticket}
     elif $last.pending then {refusal: "the pull takes too long"}
     else {refusal: ($last.error.message // $last.warning | plain)}
     end;
