@@ -185,6 +185,27 @@ def release_on_localhost(judge: Judge, site: str) -> None:
     release_broken(judge, site, "localhost")
 
 
+@act(["good", "crash"], seeds="12")
+def update_at_night(judge: Judge, image: str) -> None:
+    """The shop follows a tag for two nights. Only the first one has a release."""
+    site, flaw = judge.site, "" if image == "good" else image
+    site.push_shop("nightly", site.good_version["shop"])
+    site.write("shop/container.d/night.conf", "[Container]\nAutoUpdate=registry\n[X-Fleet]\nRollbackWithState=no\n")
+    judge.run("fleetctl apply shop/ && fleetctl release shop/ --tag=nightly && fleetctl add --now updates -E MIN_AGE=0")
+    before, version = site.listed("list-releases shop/")[0]["number"], site.build("shop", flaw)
+    site.push_shop("nightly", version, flaw)
+    if not flaw:
+        site.good_version["shop"] = version
+    for _ in range(2):
+        judge.run("fleetctl start updates")
+        require_version(judge, "shop")
+    judge.require(2, site.listed("list-releases shop/")[0]["number"] == before + 1, "the nights have not made one release")
+    warnings = [notice for notice in site.listed("list-notices shop/") if notice["topic"].startswith("update-failed.")]
+    judge.require(3, len(warnings) == bool(flaw), f"{len(warnings)} notices say that the update has failed")
+    revert(judge, "shop")
+    judge.run("fleetctl destroy updates/ && rm -r updates shop/container.d && fleetctl apply shop/")
+
+
 @act()
 def release_absent_tag(judge: Judge) -> None:
     release_broken(judge, "shop", "absent")

@@ -95,9 +95,12 @@ class Site:
         """Returns a new version. The shop's is an image in the registry."""
         self.last_version += 1
         if site == "shop" and flaw != "absent":
-            self.registry.push(f"shop:{self.last_version}", Image("", {"program.py": PROGRAM, "health": HEALTH}, {
-                "Env": ["PATH=/bin", f"VERSION={self.last_version}", f"FLAW={flaw}"]}))
+            self.push_shop(str(self.last_version), self.last_version, flaw)
         return self.last_version
+
+    def push_shop(self, tag: str, version: int, flaw: str = "") -> None:
+        self.registry.push(f"shop:{tag}", Image("", {"program.py": PROGRAM, "health": HEALTH}, {
+            "Env": ["PATH=/bin", f"VERSION={version}", f"FLAW={flaw}"]}))
 
     def prepare_release(self, site: str, version: int, flaw: str = "") -> str:
         """Returns the command that rolls the version out."""
