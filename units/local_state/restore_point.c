@@ -11,6 +11,9 @@
 #include "units/notation.h"
 #include "units/requirements.h"
 
+/* Those of volumes, of units, and of patterns for units. */
+#define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.-@\\%*?[]!^"
+
 const char *point_parse_wanted(struct requirements *r, const char *value)
 {
     r->point.is_wanted = xfleet_is_true(value);
@@ -34,7 +37,7 @@ const char *point_parse_excluded(struct requirements *r, const char *value)
         const char *word = words.items[i];
 
         if (streq(word, "/") || streq(word, QUADLET_VOLUME_PREFIX) ||
-            (word[0] != '/' && strchr(word, '/') != NULL))
+            (word[0] != '/' && word[strspn(word, WORD_CHARACTERS)] != '\0'))
             return "expected volumes, directories or units, as in `RollbackExclude=volume:media "
                    "/var/lib/thumbnails cache`";
         strlist_add(&r->point.excluded, word);
