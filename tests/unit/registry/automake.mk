@@ -3,6 +3,7 @@ UNIT_TESTS += \
 	tests/unit/registry/test-peers \
 	tests/unit/registry/test-registry \
 	tests/unit/registry/test-replicas \
+	tests/unit/registry/test-restore-points \
 	tests/unit/registry/test-revisions \
 	tests/unit/registry/test-rotation \
 	tests/unit/registry/test-runs \

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "protocol/decode.h"
 #include "raftstore/checksum.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "raftstore/registry/snapshots/sealing.h"
 #include "raftstore/registry/state.h"
 #include "tests/unit/support/cluster-world.h"
@@ -223,6 +224,16 @@ static void append_release(struct strbuf *to, struct filler *filler)
     append_record(to, release);
 }
 
+static void append_point(struct strbuf *to, struct filler *filler)
+{
+    Fleet__SnapshotPoint *point = fill(filler, &fleet__snapshot_point__descriptor);
+
+    point->phase = POINT_KEPT;
+    point->outcome = POINT_FAILED;
+    point->units[0]->finished = RUN_FAILED;
+    append_record(to, point);
+}
+
 static void append_other_records(struct strbuf *to, struct filler *filler, char *hash)
 {
     Fleet__SnapshotRequest *request = fill(filler, &fleet__snapshot_request__descriptor);
@@ -277,6 +288,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, fill(filler, &fleet__lost_use__descriptor));
     append_record(to, fill(filler, &fleet__snapshot_site__descriptor));
     append_release(to, filler);
+    append_point(to, filler);
 }
 
 static Fleet__SnapshotHeader *make_header(struct filler *filler)
@@ -301,7 +313,7 @@ static Fleet__SnapshotHeader *make_header(struct filler *filler)
     header->destroyed = header->join_tokens = header->removed = header->clients = header->credentials = 1;
     header->events = header->problems = header->homes = header->reboots = header->digests = header->moves = 1;
     header->resolutions = header->addresses = header->notices = header->lost_uses = header->sites = 1;
-    header->releases = 1;
+    header->releases = header->points = 1;
     return header;
 }
 

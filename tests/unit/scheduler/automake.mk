@@ -35,6 +35,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-rollout-rules \
 	tests/unit/scheduler/test-rollout-step \
 	tests/unit/scheduler/test-release-rest \
+	tests/unit/scheduler/test-restore-points \
 	tests/unit/scheduler/test-retry \
 	tests/unit/scheduler/test-served-ports \
 	tests/unit/scheduler/test-rollouts \

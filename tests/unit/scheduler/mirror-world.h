@@ -18,6 +18,7 @@
 #include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "fleetd/scheduler/restore_points/driver.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"
@@ -58,6 +59,7 @@ struct lab {
         uint64_t writes; /* They change the digest of its data. */
     } hosts[MACHINES_ALL];
     bool is_slow_to_start; /* The machines report nothing by themselves. */
+    bool tells_starts;     /* Their reports say for which generation a unit was started. */
 };
 
 static struct lab lab;
@@ -119,6 +121,7 @@ static inline void replies(const struct open_task *task, const char *error)
     result.digest = MOVE_DIGEST_EMPTY + 1 + lab.hosts[task->host].writes;
     result.empty = lab.hosts[task->host].has_empty_copies;
     mover_take_reply(w->scheduler, task->request, error, result);
+    points_take_reply(w->scheduler, task->request, error);
     mirrors_take_reply(w->scheduler, task->request, error, result);
 }
 
@@ -129,6 +132,8 @@ static inline void works(const char *name)
     for (size_t i = m->count; i-- > 0 && m->session != 0 && m->beats && !lab.is_slow_to_start;) {
         _cleanup_(freep) char *unit = xstrdup(m->items[i].unit);
 
+        if (lab.tells_starts)
+            m->items[i].asked = m->items[i].wanted;
         if (m->items[i].wanted == 0)
             lets_go(w, name, unit);
         else if (m->items[i].wanted > m->items[i].carried_out && host(name)->cannot_start)

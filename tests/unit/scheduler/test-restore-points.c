@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Updates in one stop: their verdicts, their returns, and what a snapshot or a new history leaves of them. */
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "fleetd/scheduler/restore_points/progress.h"
+#include "raftstore/registry/restore_points/points.h"
+#include "tests/unit/scheduler/mirror-world.h"
+
+#define SITE  "web.service"
+#define EXTRA "extra.service"
+#define TASK  "job.service"
+
+#define NUMBER(n)   "[Service]\nEnvironment=VERSION=" #n "\n"
+#define WATCH       "[X-Fleet]\nUpdateWatchSec=1s\n"
+#define PLAIN_AT(n) PLAIN NUMBER(n) WATCH
+#define SITE_AT(n)  PLAIN_AT(n) "RollbackWithState=yes\n"
+#define JOB_AT(n)   JOB NUMBER(n)
+#define UPDATE_MS   30000u
+
+/* Applies pairs of a name and a file as one application. */
+static void release(const char *name, ...)
+{
+    Fleet__UnitChange changes[4], *list[ARRAY_SIZE(changes)];
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__ReleaseNote note = FLEET__RELEASE_NOTE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    va_list ap;
+
+    va_start(ap, name);
+    for (; name != NULL; name = va_arg(ap, const char *)) {
+        const char *text = va_arg(ap, const char *);
+        Fleet__UnitChange *change = list[body.n_changes] = &changes[body.n_changes];
+
+        body.n_changes++;
+        fleet__unit_change__init(change);
+        change->name = (char *)name;
+        change->has_text = change->was_healthy = true;
+        change->text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
+        change->desired = LAUNCHED;
+        change->roll = !streq(name, TASK);
+        change->set = 1;
+        change->directory = (char *)"/shop";
+        change->begins_point = streq(name, SITE) && registry_unit(w->registry, SITE) != NULL;
+    }
+    va_end(ap);
+    body.changes = list;
+    body.release = &note;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    applies(w, &command);
+}
+
+static const struct registry_point *point(void)
+{
+    return registry_points(w->registry)->prev;
+}
+
+static void begin_shop(void)
+{
+    begin(MANUAL WATCH);
+    lab.tells_starts = true;
+    release(DB, MANUAL WATCH, SITE, SITE_AT(1), NULL);
+    pass(5000);
+}
+
+static void reach(enum point_phase phase)
+{
+    for (const uint64_t end_ms = w->now_ms + UPDATE_MS; point()->phase != phase; pass(STEP_MS))
+        if (w->now_ms > end_ms)
+            fail_msg("it stays %s: %s", point_phase_to_string(point()->phase),
+                     point_doing(w->scheduler, point()));
+}
+
+/* The first unit that fails decides the trial. */
+static void fails_in_trial(const char *unit)
+{
+    reach(POINT_TRYING);
+    lab.is_slow_to_start = true;
+    pass(STEP_MS);
+    start_fails(w, placed_on(w, unit), unit);
+    lab.is_slow_to_start = false;
+}
+
+static void user_returns(bool may_discard)
+{
+    Fleet__ChangePoint body;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    assert_int_equal(point_plan_return(w->registry, point(), may_discard, false, &body, NULL), 0);
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_POINT;
+    command.change_point = &body;
+    applies(w, &command);
+}
+
+/* 0: the unit is not launched. */
+static int version_of(const char *name)
+{
+    const struct registry_unit *unit = registry_unit(w->registry, name);
+
+    return unit != NULL && unit->desired == UNIT_STATE_LAUNCHED
+               ? atoi(strstr(unit->content->text, "VERSION=") + strlen("VERSION="))
+               : 0;
+}
+
+/* ---- the verdict ---- */
+
+static void web_fails(void)
+{
+    fails_in_trial(SITE);
+}
+
+static void unchanged_database_fails(void)
+{
+    fails_in_trial(DB);
+}
+
+static void job_succeeds(void)
+{
+    reach(POINT_TRYING);
+    pass(10000);
+    assert_int_equal(point()->phase, POINT_TRYING);
+    job_ends(w, placed_on(w, TASK), TASK, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
+}
+
+static void job_fails(void)
+{
+    reach(POINT_TRYING);
+    pass(10000);
+    job_ends(w, placed_on(w, TASK), TASK, FLEET__RUN_RESULT__RUN_RESULT_FAILED);
+}
+
+/* The rules for a private port are prepared. */
+static void is_prepared(void)
+{
+    pass(STEP_MS);
+    prepares(w, placed_on(w, SITE), SITE, FLEET__PREPARATION_STATE__PREPARATION_DONE, "");
+}
+
+static void private_web_fails(void)
+{
+    is_prepared();
+    web_fails();
+}
+
+static void web_listens_and_fails(void)
+{
+    w->open_port = 8080;
+    web_fails();
+}
+
+static void sync_fails(void)
+{
+    host("a")->fails[MOVE_TASK_SYNC_POINT] = true;
+}
+
+static void client_appears_and_web_fails(void)
+{
+    is_prepared();
+    reach(POINT_STOPPING);
+    user_submits(w, "client.service", PLAIN "[X-Fleet]\nNeeds=web\n", LAUNCHED);
+    web_fails();
+}
+
+static void first_pass_fails(void)
+{
+    host("a")->fails[MOVE_TASK_COPY_POINT] = true;
+}
+
+static void last_pass_fails(void)
+{
+    host("a")->fails[MOVE_TASK_FINISH_POINT] = true;
+}
+
+static void home_is_lost_before_stop(void)
+{
+    loses_power(w, "a");
+}
+
+static void copy_is_gone_and_web_fails(void)
+{
+    host("a")->fails[MOVE_TASK_CHECK_POINT] = true;
+    web_fails();
+}
+
+static void each_trial_gets_its_verdict(void **state)
+{
+    static const struct {
+        const char *web, *job;
+        void (*happens)(void);
+        enum point_outcome outcome;
+        int version;
+    } rows[] = {
+        {SITE_AT(2), NULL, NULL, POINT_DONE, 2},
+        {SITE_AT(2), NULL, web_fails, POINT_RETURNED, 1},
+        {SITE_AT(2) "UpdateOnFailure=rollback\n", NULL, web_fails, POINT_RETURNED, 1},
+        {SITE_AT(2), NULL, unchanged_database_fails, POINT_RETURNED, 1},
+        {SITE_AT(2), JOB_AT(2), job_succeeds, POINT_DONE, 2},
+        {SITE_AT(2), JOB_AT(2), job_fails, POINT_RETURNED, 1},
+        {SITE_AT(2) "Announce=80\n", NULL, web_fails, POINT_FAILED, 2},
+        {SITE_AT(2) "Announce=80\nUpdateOnFailure=rollback\n", NULL, web_fails, POINT_FAILED, 2},
+        {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, private_web_fails, POINT_RETURNED, 1},
+        {SITE_AT(2), NULL, web_listens_and_fails, POINT_FAILED, 2},
+        {SITE_AT(2), NULL, sync_fails, POINT_RETURNED, 1},
+        {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_appears_and_web_fails, POINT_FAILED, 2},
+        {SITE_AT(2), NULL, copy_is_gone_and_web_fails, POINT_FAILED, 2},
+        {SITE_AT(2), NULL, first_pass_fails, POINT_ABORTED, 1},
+        {SITE_AT(2), NULL, last_pass_fails, POINT_ABORTED, 1},
+        {SITE_AT(2), NULL, home_is_lost_before_stop, POINT_ABORTED, 1},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        if (i > 0)
+            world_done(w);
+        begin_shop();
+        release(SITE, rows[i].web, rows[i].job != NULL ? TASK : NULL, rows[i].job, NULL);
+        if (rows[i].happens != NULL)
+            rows[i].happens();
+        pass(UPDATE_MS);
+        if (point_is_open(point()) || point()->outcome != rows[i].outcome ||
+            version_of(SITE) != rows[i].version)
+            fail_msg("row %zu: %s %s with version %d: %s", i, point_phase_to_string(point()->phase),
+                     point_outcome_to_string(point()->outcome), version_of(SITE), point()->reason);
+        assert_int_equal(host("a")->asked[MOVE_TASK_EXCHANGE_POINT], rows[i].outcome == POINT_RETURNED);
+    }
+}
+
+/* ---- snapshots and new histories ---- */
+
+static char *describe(const struct registry *registry)
+{
+    const struct registry_point *p = registry_points(registry);
+    struct strbuf text = {0};
+
+    strbuf_addf(&text, "%" PRIu64 " %" PRIu64 " %u %s %d %d [%s] [%s] [%s] [%s] %d%d %d", p->id, p->set,
+                p->release, p->unit, p->phase, p->outcome, p->reason, p->remark, p->leak, p->user,
+                p->is_forced, p->was_opened, registry_open_points(registry) == p);
+    strbuf_addf(&text, " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, p->wall_ms, p->stop_wall_ms,
+                p->verdict_wall_ms, p->work_id);
+    NAME_MAP_FOREACH (const struct point_unit, u, &p->units)
+        strbuf_addf(&text, " %s %s %u %d %d %d%d%d%d%d", name_map_name(u), u->hash, u->revision, u->state,
+                    u->finished, u->is_changed, u->is_switched, u->is_removed, u->is_waiting, u->was_healthy);
+    for (size_t i = 0; i < p->part_count; i++)
+        strbuf_addf(&text, " %" PRIu64 " %" PRIu64, p->parts[i], point_part(registry, p, i)->mirror_id);
+    return text.text;
+}
+
+static void compare_snapshot(void)
+{
+    struct registry *copy = registry_from_snapshot(w);
+    _cleanup_(freep) char *before = describe(w->registry), *after = describe(copy);
+
+    assert_string_equal(before, after);
+    registry_free(copy);
+}
+
+/* Past the scheduler, which would not stop in each phase. */
+static void step_to(enum point_phase to)
+{
+    Fleet__ChangePoint body = FLEET__CHANGE_POINT__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
+    size_t size;
+
+    body.id = point()->id;
+    body.from = point()->phase;
+    body.to = to;
+    body.may_discard = to == POINT_RETURN_PREPARING;
+    body.reason = (char *)"why";
+    body.healthy = (char *[]){(char *)SITE};
+    body.n_healthy = 1;
+    command.format = COMMAND_FORMAT;
+    command.wall_ms = 1000 * (to + 1);
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_POINT;
+    command.change_point = &body;
+    assert_int_equal(command_encode(&command, &bytes, &size), 0);
+    assert_int_equal(registry_apply(w->registry, bytes, size)->status, 0);
+}
+
+/* The machine does not prepare the revision, so the point stays in its first phase. */
+static void begin_slow_update(void)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2) "ExecPrepare=/bin/true\n", EXTRA, PLAIN_AT(2), NULL);
+    assert_int_equal(point()->phase, POINT_PREPARING);
+}
+
+static void a_snapshot_has_each_phase(void **state)
+{
+    begin_slow_update();
+    compare_snapshot();
+    for (enum point_phase phase = POINT_COPYING; phase < POINT_PHASE_COUNT; phase++) {
+        step_to(phase);
+        assert_int_equal(point()->phase, phase);
+        compare_snapshot();
+    }
+}
+
+/* The lost history may have opened the routes. */
+static void a_new_history_returns_only_by_a_users_word(void **state)
+{
+    for (enum point_phase restored = POINT_PREPARING; restored <= POINT_TRYING; restored++) {
+        if (restored > POINT_PREPARING)
+            world_done(w);
+        begin_slow_update();
+        for (enum point_phase phase = POINT_COPYING; phase <= restored; phase++)
+            step_to(phase);
+        is_restored(w, "a");
+        for (enum point_phase phase = restored + 1; phase <= POINT_TRYING && point_is_open(point()); phase++)
+            step_to(phase);
+        if (point_is_open(point()))
+            step_to(POINT_RETURN_STOPPING);
+        assert_false(point_is_open(point()));
+        assert_true(point()->outcome == POINT_ABORTED || point()->outcome == POINT_FAILED);
+    }
+}
+
+/* ---- returns ---- */
+
+static void a_later_return_needs_the_users_word(void **state)
+{
+    Fleet__ChangePoint body;
+
+    begin_shop();
+    release(SITE, SITE_AT(2), NULL);
+    reach(POINT_KEPT);
+    assert_int_equal(point_plan_return(w->registry, point(), false, false, &body, NULL), -EPERM);
+    user_returns(true);
+    reach(POINT_ENDED);
+    assert_int_equal(point()->outcome, POINT_UNDONE);
+    assert_int_equal(version_of(SITE), 1);
+    assert_true(move_has_kept_copy(registry_past_moves(w->registry)));
+}
+
+/* Its stored file is that of the failed release, which must not run on the data from before that. */
+static void a_return_unloads_what_its_release_has_started(void **state)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2), NULL);
+    web_fails();
+    reach(POINT_ENDED);
+    assert_int_equal(version_of(EXTRA), 0);
+    release(SITE, SITE_AT(3), EXTRA, PLAIN_AT(3), NULL);
+    reach(POINT_KEPT);
+    assert_int_equal(version_of(EXTRA), 3);
+    user_returns(true);
+    reach(POINT_ENDED);
+    assert_int_equal(version_of(SITE), 1);
+    assert_int_equal(version_of(EXTRA), 0);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(each_trial_gets_its_verdict),
+        TEST(a_snapshot_has_each_phase),
+        TEST(a_new_history_returns_only_by_a_users_word),
+        TEST(a_later_return_needs_the_users_word),
+        TEST(a_return_unloads_what_its_release_has_started),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
