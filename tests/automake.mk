@@ -116,6 +116,8 @@ SIMULATOR = \
 	tests/sim/swarm/law-releases.c tests/sim/swarm/releases.c tests/sim/swarm/releases.h \
 	tests/sim/swarm/law-pairs.c tests/sim/swarm/pairs.c tests/sim/swarm/pairs.h \
 	tests/sim/swarm/law-plan.c \
+	tests/sim/swarm/law-points.c tests/sim/swarm/points.c tests/sim/swarm/points.h tests/sim/swarm/points-mishaps.c \
+	tests/sim/swarm/stores.c tests/sim/swarm/stores.h \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \

@@ -2,6 +2,7 @@
 /* Swarm testing (swarm/), as test-sim.c uses it. */
 #pragma once
 
+#include "raftstore/registry/restore_points/points.h"
 #include "tests/sim/sim.h"
 
 /* These four are like their namesakes for sim-menu.c. */
@@ -61,6 +62,8 @@ extern unsigned sim_granted_streams; /* These seeds also ask for streams. */
 #define SIM_FIRST_MOVE_SEED 1000000u
 /* The seeds from this one on also have mirrors, and lose their homes. */
 #define SIM_FIRST_MIRROR_SEED 2000000u
+/* The seeds from this one on are also one application, whose units draw RollbackWithState=. */
+#define SIM_FIRST_POINT_SEED 3000000u
 
 /* What those seeds have done so far. */
 extern struct sim_mirror_counts {
@@ -76,3 +79,18 @@ bool sim_sites_run(uint64_t seed, const uint8_t *mask);
 extern struct sim_url_counts {
     unsigned rollbacks, pauses, repairs, outages;
 } sim_url_counts;
+
+/* Seeds with updates in one stop (swarm/points.c), with the same functions. */
+size_t sim_points_plan(uint64_t seed);
+char *sim_points_describe(size_t index);
+bool sim_points_run(uint64_t seed, const uint8_t *mask);
+
+/* Which cases all runs with restore points have reached. */
+extern struct sim_point_counts {
+    unsigned phases[POINT_PHASE_COUNT], faults[POINT_PHASE_COUNT], commands[POINT_PHASE_COUNT];
+    unsigned outcomes[POINT_OUTCOME_COUNT];
+    unsigned writes, discards; /* A discard is an exchange that a user has allowed to lose writes. */
+    unsigned remedies, failovers;
+    unsigned stand_ins; /* A mirror has taken the place of a lost home in a return. */
+    unsigned left_over; /* How often a copy on a lost host has met the data of another release. */
+} sim_point_counts;

@@ -11,8 +11,10 @@
  *      -w        swarm testing instead (swarm/)
  *      -p        the same, and each round ends with the loss of a machine that was planned
  *      -m        swarm testing with mirrors: adds 2000000 to each seed
+ *      -O        the same with RollbackWithState=: adds 3000000 to each seed
  *      -a        two applications with the usual names instead (swarm/pairs.c)
  *      -r        releases and rollbacks of one application instead (swarm/releases.c)
+ *      -o        updates in one stop, with restore points, instead (swarm/points.c)
  *      -l        runs with a lying machine instead (sim-liar-run.c)
  *      -h HOURS  spreads the same faults over that many hours
  *      -k        goes on after a seed that fails
@@ -50,6 +52,7 @@
 #define PAIR_SEEDS     60u
 #define SITE_SEEDS     60u
 #define RELEASE_SEEDS  400u
+#define POINT_SEEDS    150u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
@@ -111,6 +114,7 @@ static const struct mode menu_mode = {"", sim_menu_plan, sim_menu_describe, sim_
                          pair_mode = {"-a ", sim_pairs_plan, sim_pairs_describe, sim_pairs_run},
                          site_mode = {"-u ", sim_sites_plan, sim_sites_describe, sim_sites_run},
                          release_mode = {"-r ", sim_releases_plan, sim_releases_describe, sim_releases_run},
+                         point_mode = {"-o ", sim_points_plan, sim_points_describe, sim_points_run},
                          liar_mode = {"-l ", NULL, NULL, run_liar};
 static const struct mode *mode = &menu_mode;
 
@@ -429,6 +433,22 @@ static void test_releases(void **state)
     assert_true(n->overtaken > 0 && n->already_back > 0 && n->joined > 0 && n->together > 0);
 }
 
+static void test_updates_in_one_stop(void **state)
+{
+    const struct sim_point_counts *n = &sim_point_counts;
+
+    run_seeds(&swarm_mode, SIM_FIRST_POINT_SEED, effort_part(MOVE_SEEDS));
+    run_seeds(&point_mode, 1, effort_part(POINT_SEEDS));
+    assert_true(n->writes > 0);
+    if (effort_part(POINT_SEEDS) < POINT_SEEDS)
+        return;
+    for (enum point_phase phase = 0; phase < POINT_PHASE_COUNT; phase++)
+        assert_true(n->phases[phase] > 0 && n->faults[phase] > 0);
+    for (enum point_outcome outcome = POINT_DONE; outcome < POINT_OUTCOME_COUNT; outcome++)
+        assert_true(n->outcomes[outcome] > 0);
+    assert_true(n->discards > 0 && n->remedies > 0 && n->failovers > 0);
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -461,6 +481,7 @@ static int run_as_test(void)
         cmocka_unit_test(test_two_applications),
         cmocka_unit_test(test_releases_are_judged_by_their_url),
         cmocka_unit_test(test_releases),
+        cmocka_unit_test(test_updates_in_one_stop),
     };
     const int r = cmocka_run_group_tests(tests, NULL, NULL);
 
@@ -482,6 +503,20 @@ static void print_release_counts(const struct sim_release_counts *n)
     printf("%u were overtaken by a release, and %u found it undone; %u releases had two requests; "
            "%u automatic rollbacks, %u of several units\n",
            n->overtaken, n->already_back, n->joined, n->automatic, n->together);
+}
+
+static void print_point_counts(const struct sim_point_counts *n)
+{
+    for (enum point_phase phase = 0; phase < POINT_PHASE_COUNT; phase++)
+        printf("%s: %u times, with %u faults and %u commands\n", point_phase_to_string(phase),
+               n->phases[phase], n->faults[phase], n->commands[phase]);
+    for (enum point_outcome outcome = POINT_DONE; outcome < POINT_OUTCOME_COUNT; outcome++)
+        printf("%s%u %s", outcome > POINT_DONE ? ", " : "", n->outcomes[outcome],
+               point_outcome_to_string(outcome));
+    printf("\n%u writes; users have discarded some %u times, and followed %u remedies; %u failovers, %u in a "
+           "return; "
+           "%u meetings with a copy on a lost host\n",
+           n->writes, n->discards, n->remedies, n->failovers, n->stand_ins, n->left_over);
 }
 
 static int run_range(const struct arguments *arguments)
@@ -519,6 +554,8 @@ static int run_range(const struct arguments *arguments)
                sim_plan_counts.outdated);
     if (mode == &release_mode)
         print_release_counts(&sim_release_counts);
+    if (sim_point_counts.phases[POINT_PREPARING] > 0)
+        print_point_counts(&sim_point_counts);
     if (sim_mirror_counts.rounds > 0)
         printf("mirrors had %u rounds, %u automatic failovers, %u by a user, %u moves to them, "
                "%u switchovers, %u returns and %u replacements\n",
@@ -535,17 +572,22 @@ int main(int argc, char **argv)
     int option, r;
 
     scheduler_check_plans(true);
-    while ((option = getopt(argc, argv, "wmpaurlh:kvs")) != -1)
+    while ((option = getopt(argc, argv, "wmOpaurolh:kvs")) != -1)
         switch (option) {
         case 'w': mode = &swarm_mode; break;
         case 'm':
             mode = &swarm_mode;
             offset = SIM_FIRST_MIRROR_SEED;
             break;
+        case 'O':
+            mode = &swarm_mode;
+            offset = SIM_FIRST_POINT_SEED;
+            break;
         case 'p': mode = &plan_mode; break;
         case 'a': mode = &pair_mode; break;
         case 'u': mode = &site_mode; break;
         case 'r': mode = &release_mode; break;
+        case 'o': mode = &point_mode; break;
         case 'l': mode = &liar_mode; break;
         case 'h': sim_menu_stretch(strtoull(optarg, NULL, 10) * HOUR_MS); break;
         case 'k': arguments.goes_on = true; break;

@@ -16,7 +16,8 @@
 #include "units/quadlet/names.h"
 
 #define VALUES_MAX   6u
-#define MIRROR_SEEDS UINT_MAX /* As 'one_in': exactly the seeds with mirrors enable the option. */
+#define MIRROR_SEEDS UINT_MAX       /* As 'one_in': exactly the seeds with mirrors enable the option. */
+#define POINT_SEEDS  (UINT_MAX - 1) /* The same for the seeds with restore points. */
 
 #define LASTING (APP_SERVICE | APP_TEMPLATE | APP_GLOBAL)
 #define PLACED  (APP_SERVICE | APP_TEMPLATE | APP_JOB | APP_TIMED)
@@ -102,8 +103,6 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_RESTRICT_SERVICES] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_PRIVATE_PORTS] = {MIRROR_SEEDS, 0, 0, {"no"}},
     [XFLEET_VIEWER_PORT] = {MIRROR_SEEDS, 0, 0, {"80"}},
-    [XFLEET_ROLLBACK_WITH_STATE] = {MIRROR_SEEDS, 0, 0, {"yes"}},
-    [XFLEET_ROLLBACK_EXCLUDE] = {MIRROR_SEEDS, 0, 0, {"volume:media"}},
     [XFLEET_ALL_PORTS] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_WAITS_FOR] = {MIRROR_SEEDS, 0, 0, {"$service"}},
     [XFLEET_RELEASED_BY] = {1, ANY, 0, {"ci"}},
@@ -113,6 +112,8 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
                                   0,
                                   {"40s", "1min", "2min", "10min"}},
     [XFLEET_FAILOVER_DELAY] = {MIRROR_SEEDS, APP_SERVICE | APP_TEMPLATE, 0, {"0", "0", "0", "30s"}},
+    [XFLEET_ROLLBACK_WITH_STATE] = {POINT_SEEDS, LASTING, 0, {"yes", "yes", "yes", "yes", "no"}},
+    [XFLEET_ROLLBACK_EXCLUDE] = {POINT_SEEDS, APP_TEMPLATE | APP_GLOBAL, 0, {"volume:rows0", "a1", "u"}},
 };
 
 char *sim_swarm_missing_option(void)
@@ -129,11 +130,12 @@ void swarm_choose_options(uint64_t *chance)
     static const unsigned bad_of_8[] = {0, 1, 2, 4, 6};
 
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT; i++)
-        swarm.options[i] = samples[i].one_in == MIRROR_SEEDS
-                               ? swarm.has_mirrors
+        swarm.options[i] = samples[i].one_in == MIRROR_SEEDS ? swarm.has_mirrors
+                           : samples[i].one_in == POINT_SEEDS
+                               ? swarm.has_points
                                : samples[i].one_in > 0 && swarm_draw(chance, samples[i].one_in) == 0;
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT && swarm.has_mirrors; i++) /* Most units must get to run. */
-        if (samples[i].one_in > 1 && samples[i].one_in != MIRROR_SEEDS && i != XFLEET_MACHINE_OF &&
+        if (samples[i].one_in > 1 && samples[i].one_in < POINT_SEEDS && i != XFLEET_MACHINE_OF &&
             swarm_draw(chance, 2) == 0)
             swarm.options[i] = false;
     swarm.has_memory_max = swarm_draw(chance, 6) == 0;

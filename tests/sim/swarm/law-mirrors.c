@@ -369,6 +369,7 @@ static void check_failover(const struct registry_move *move)
     if (written_ms > slot->moment_ms && by_slowest_clock(written_ms - slot->moment_ms) > move->loss_ms)
         sim_fail("law 42: %s loses the writes of %" PRIu64 " ms, and the cluster reports %" PRIu64,
                  move_unit(move), written_ms - slot->moment_ms, move->loss_ms);
+    swarm_points_failover(move, slot->moment_ms);
     if (move->kind == MOVE_FAILOVER)
         check_automatic(move, slot);
     for (size_t i = 0; i < move->group.units.count; i++)

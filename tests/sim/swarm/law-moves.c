@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/state.h"
 #include "fleetd/worker/move/query.h"
 #include "fleetd/worker/move/tasks.h"
 #include "fleetd/worker/state.h"
@@ -25,6 +26,7 @@ struct task {
     struct copy *copy, *queue; /* The tasks of a move that uses a mirror join the mirror's. */
     unsigned stream;
     struct mirror_task slots;
+    struct point_task point;
 };
 
 /* What the two hosts have of a move. */
@@ -36,12 +38,14 @@ struct copy {
     unsigned stream; /* Each new task of either host breaks the stream, and counts here. */
     bool is_current; /* The data was not in use since the last pass began. */
     bool is_complete, is_committed, is_installed;
+    struct stores stores; /* Of the complete copy. */
 };
 
 static struct {
     struct copy copies[MOVES_MAX];
     size_t count;
     unsigned sessions[SIM_HOSTS_MAX];
+    uint64_t locked_until_ms[SIM_HOSTS_MAX]; /* By the tasks of restore points, which wait for each other. */
 } moves;
 
 void swarm_moves_begin(void)
@@ -118,6 +122,7 @@ static bool send_data(const struct task *task)
         (task->kind == MOVE_TASK_SEND_ROUND && !swarm_slots_carry_out(&task->slots)))
         return false;
     task->copy->is_complete = task->kind == MOVE_TASK_SEND_REST;
+    task->copy->stores = task->slots.stores;
     sim_after(sim_random(50), SIM_FLEETD, receiver->host, on_received, xmemdup(receiver, sizeof *receiver));
     return true;
 }
@@ -127,9 +132,13 @@ static bool carry_out(const struct task *task)
     const struct registry_move *move = registry_move(sim_truth(), task->copy->move_id);
     struct copy *copy = task->copy;
 
+    if (task->point.copies != 0)
+        return swarm_point_carry_out(&task->point);
     if (task->slots.mirror_id != 0 && !move_task_has_stream(task->kind) &&
-        swarm_slots_carry_out(&task->slots) && task->kind == MOVE_TASK_TAKE_OVER)
+        swarm_slots_carry_out(&task->slots) && task->kind == MOVE_TASK_TAKE_OVER) {
         copy->is_complete = true;
+        copy->stores = swarm_slot(task->slots.mirror_id, task->host->machine_id)->stores;
+    }
     switch (move != NULL ? task->kind : MOVE_TASK_PROGRESS) {
     case MOVE_TASK_SEND:
     case MOVE_TASK_SEND_ROUND:
@@ -138,6 +147,8 @@ static bool carry_out(const struct task *task)
     case MOVE_TASK_RECEIVE_ROUND: return false; /* The leader ignores this if the sender has come. */
     case MOVE_TASK_INSTALL:
     case MOVE_TASK_TAKE_OVER:
+        if (copy->is_complete && !copy->is_installed)
+            swarm_stores_install(task->host, &move->group.directories, &copy->stores);
         copy->is_installed = copy->is_installed || copy->is_complete;
         for (size_t i = 0; i < move->group.units.count && copy->is_installed; i++)
             swarm_data_create(task->host, move->group.units.items[i]);
@@ -195,12 +206,22 @@ void move_tasks_begin(struct worker *worker, const Fleet__HostRequest *request)
                         copy_of(wanted->move_id),
                         queue,
                         .slots = {wanted->kind, wanted->move_id, wanted->mirror_id, wanted->tag,
-                                  .host = sim.current, .began_ms = sim.now_ms}};
+                                  .host = sim.current, .began_ms = sim.now_ms,
+                                  .stores = *swarm_stores_on(sim.current)}};
     uint64_t ms = sim_random(move_task_has_stream(task.kind) || task.kind == MOVE_TASK_INSTALL ||
-                                     task.kind == MOVE_TASK_TAKE_OVER
+                                     task.kind == MOVE_TASK_TAKE_OVER || task.kind == MOVE_TASK_COPY_POINT
                                  ? 2000
                                  : 100);
 
+    if (move_task_is_of_point(task.kind) ||
+        (task.kind == MOVE_TASK_PURGE && wanted->move_id >= RESTORE_ID_MIN)) {
+        task.point = (struct point_task){
+            task.kind, task.host, wanted->move_id,
+            swarm_point_directories(request->state_directories, request->n_state_directories),
+            swarm_point_directories(request->state_directories, wanted->required_count)};
+        ms += later_ms(moves.locked_until_ms[task.host->index], sim.now_ms) - sim.now_ms;
+        moves.locked_until_ms[task.host->index] = sim.now_ms + ms;
+    }
     if (move_task_receives(task.kind)) {
         (void)snprintf(queue->stream_id, sizeof queue->stream_id, "%s", wanted->peer->id);
         queue->receiver = task;

@@ -52,7 +52,9 @@ static bool finish_round(const struct mirror_task *task)
 
     if (!sim_reach(task->host, task->receiver))
         return false;
-    *slot = (struct slot){true, task->began_ms, task->receiver->boots, task->receiver_clock_ms, task->tag};
+    swarm_points_round_ends(task->mirror_id);
+    *slot = (struct slot){true,      task->began_ms, task->receiver->boots, task->receiver_clock_ms,
+                          task->tag, task->stores};
     sim_mirror_counts.rounds++;
     return true;
 }
@@ -78,10 +80,11 @@ bool swarm_slots_carry_out(const struct mirror_task *task)
         slot->has_copy = false;
         return had_copy;
     case MOVE_TASK_BECOME_MIRROR:
-        *slot = (struct slot){.has_copy = true, .moment_ms = task->began_ms};
+        *slot = (struct slot){.has_copy = true, .moment_ms = task->began_ms, .stores = task->stores};
         return true;
     case MOVE_TASK_RETIRE: /* A revert takes the old data as it would take a slot. */
         swarm_slot(task->move_id, task->host->machine_id)->has_copy = true;
+        swarm_slot(task->move_id, task->host->machine_id)->stores = task->stores;
         delete_copy(task, slot);
         return true;
     case MOVE_TASK_DISCARD:

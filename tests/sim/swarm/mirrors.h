@@ -4,7 +4,7 @@
 
 #include "protocol/move_task.h"
 #include "raftstore/registry/move/moves.h"
-#include "tests/sim/swarm/swarm.h"
+#include "tests/sim/swarm/stores.h"
 
 /* The complete slot of a mirror on one host (transfer/rounds/slots.h). */
 struct slot {
@@ -12,6 +12,7 @@ struct slot {
     uint64_t moment_ms; /* In true time: the copy has all that was written until then. */
     /* The note in /run. It counts only in the boot that has written it. */
     uint64_t note_boot, note_clock_ms, note_tag;
+    struct stores stores;
 };
 
 /* A task of a mirror, or of a move that uses one. */
@@ -22,6 +23,7 @@ struct mirror_task {
     uint64_t began_ms;
     const struct sim_host *receiver; /* Of a round, with its clock at 'began_ms'. */
     uint64_t receiver_clock_ms;
+    struct stores stores; /* The host's, at 'began_ms'. */
 };
 
 /* ---- mirrors.c ---- */

@@ -19,6 +19,7 @@
 #include "tests/sim/swarm/swarm.h"
 
 #define ROUNDS_MAX     4u
+#define DRAWN_APPS_MAX 4u
 #define MENU_MAX       64u
 #define STEP_MS        250u
 #define STEADY_MS      1500u  /* After that long without a change, the leader knows what runs. */
@@ -202,7 +203,7 @@ static void choose_apps(uint64_t *chance)
         {"j3.service", .kind = APP_JOB},
         {"t4.service", "t4.timer", .kind = APP_TIMED},
     };
-    const unsigned count = 1 + (unsigned)swarm_draw(chance, APPS_MAX);
+    const unsigned count = 1 + (unsigned)swarm_draw(chance, DRAWN_APPS_MAX);
 
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         if (swarm_draw(chance, ARRAY_SIZE(all) - i) < count - swarm.app_count ||
@@ -351,7 +352,7 @@ static void plan_mirrors(uint64_t chance)
         "take-over", "take-over", "take-over", "take-over",   "confirm-lost", "cancel-move",        "move",
         "apply",     "rename",    "clean",     "clean-moved", "destroy",      "transfer-leadership"};
 
-    swarm.is_one_application = swarm_draw(&chance, 2) == 0;
+    swarm.is_one_application = swarm_draw(&chance, 2) == 0 || swarm.has_points;
     for (unsigned round = 1; round < run.rounds; round++) {
         const uint64_t at_ms = 3000 + swarm_draw(&chance, 2 * run.spans_ms[round]);
         const char *unit = swarm.apps[0].name;
@@ -421,9 +422,9 @@ size_t sim_swarm_plan(uint64_t seed)
     struct menu commands = {0}, troubles = {0};
 
     sim_swarm_done();
-    memset(&run, 0, sizeof run);
     swarm = (struct swarm){.host_count = 2 + (unsigned)swarm_draw(&chance, 4)};
     swarm.has_mirrors = seed >= SIM_FIRST_MIRROR_SEED;
+    swarm.has_points = seed >= SIM_FIRST_POINT_SEED;
     swarm.host_count += swarm.host_count == 2 && (swarm_draw(&chance, 2) == 0 || swarm.has_mirrors);
     choose_apps(&chance);
     swarm_choose_options(&chance);
@@ -464,8 +465,9 @@ size_t sim_swarm_plan(uint64_t seed)
 
 void sim_swarm_done(void)
 {
-    free(TAKE_PTR(run.steps));
+    free(run.steps);
     strbuf_done(&run.backup);
+    memset(&run, 0, sizeof run);
 }
 
 char *sim_swarm_describe(size_t index)
@@ -608,7 +610,7 @@ static void wait_for_rest(void)
             run.changed_ms = sim.now_ms;
         if (a_move_awaits_rollout() && until_ms < began_ms + 2 * DEADLINE_MS)
             until_ms += 1000;
-        if (swarm_reboots_go_on()) {
+        if (swarm_reboots_go_on() || swarm_points_go_on()) {
             switch_on();
             run.changed_ms = sim.now_ms;
             until_ms = sim.now_ms + settle_ms;
@@ -722,6 +724,8 @@ static void check_end(void)
     while ((fault = sim_law_converged()) != NULL) {
         if (sim.now_ms - begin_ms > (awaits_deadlines() ? DEADLINE_MS : SETTLE_MS))
             sim_fail("it does not come to the wanted state: %s", fault);
+        if (swarm_points_go_on())
+            wait_for_rest();
         pause_rollouts();
         swarm_run_for(2000);
     }
@@ -757,6 +761,7 @@ static void on_began(const struct sim_host *host, const struct sim_unit *unit)
 
 static void on_committed(void)
 {
+    swarm_points_committed();
     swarm_copies_committed();
     swarm_homes_committed();
     swarm_data_committed();
@@ -788,6 +793,7 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
     swarm_data_begin();
     swarm_moves_begin();
     swarm_mirrors_begin();
+    swarm_points_begin();
     swarm_reboots_begin();
     swarm_plan_begin();
     if (setjmp(fails) != 0)

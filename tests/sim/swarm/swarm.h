@@ -17,7 +17,8 @@
  * 37. At rest, every copy has the present value of its credentials (law-values.c).
  * 38. A move commits only a complete copy, and ends (law-moves.c).
  * 40. Two applications keep their requests and their data apart (law-pairs.c).
- * 41 to 45. A mirror keeps its copy, and a failover its promise (law-mirrors.c). */
+ * 41 to 45. A mirror keeps its copy, and a failover its promise (law-mirrors.c).
+ * 50. An update in one stop ends whole (law-points.c). */
 #pragma once
 
 #include <jansson.h>
@@ -26,7 +27,7 @@
 #include "tests/sim/sim-menu.h"
 #include "units/xfleet.h"
 
-#define APPS_MAX   4u
+#define APPS_MAX   7u
 #define VALUE_SIZE 48u
 #define PERIOD_MS  10000u /* Each timer elapses at the multiples of this time, and some also in between. */
 
@@ -82,7 +83,7 @@ struct swarm {
     unsigned host_count; /* Without the host that is reserved for copies. */
     bool options[XFLEET_OPTION_COUNT];
     bool has_memory_max, has_install, all_have_credentials, has_routes;
-    bool has_mirrors, is_one_application;
+    bool has_mirrors, has_points, is_one_application;
     unsigned bad_of_8; /* So many of eight revisions fail, on all hosts or on some. */
 
     unsigned last_round;
@@ -291,6 +292,19 @@ void swarm_mirrors_succeeded(const struct sim_host *host, const struct sim_unit 
 void swarm_mirrors_committed(void);
 /* What must happen before the cluster is at rest, valid until the next call; NULL: nothing. */
 const char *swarm_mirrors_lack(void);
+
+/* ---- law-points.c ---- */
+
+struct registry_move;
+
+void swarm_points_begin(void);
+void swarm_points_committed(void);
+/* Called about once a second after the faults, for the user who ends an update that overruns. */
+bool swarm_points_go_on(void);
+bool swarm_points_overrun(void); /* A problem says that. */
+void swarm_points_round_ends(uint64_t mirror_id);
+/* It has just committed, with a copy of that moment. */
+void swarm_points_failover(const struct registry_move *move, uint64_t moment_ms);
 
 /* ---- law-values.c ---- */
 
