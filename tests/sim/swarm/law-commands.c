@@ -312,8 +312,9 @@ static void follow_rollout(struct pursuit *pursuit, const json_t *entry)
         sim_after(1, SIM_NOBODY, NULL, on_rollout_wait, pursuit);
         return;
     }
+    /* With "restorePoint", the response says that an update in one stop is still open. */
     if (streq(swarm_text(entry, "action"), "unchanged") && json_object_get(entry, "failure") == NULL &&
-        json_object_get(entry, "waiting") == NULL)
+        json_object_get(entry, "waiting") == NULL && json_object_get(entry, "restorePoint") == NULL)
         check_instances(pursuit, "");
     finish(pursuit);
 }
