@@ -193,7 +193,8 @@ size_t sim_menu_plan(uint64_t seed)
 {
     uint64_t span_ms = 30000;
 
-    sim.chance = seed * 0x9e3779b97f4a7c15u;
+    /* With the generator's own step as the factor, later seeds would repeat the numbers of this one. */
+    sim.chance = seed * 0x2545f4914f6cdd1du;
     deed_count = 30 + sim_random(50);
     span_ms += sim_random(90000);
     end_ms = WARM_UP_MS + (stretched_ms > 0 ? stretched_ms : span_ms) + 1000;
