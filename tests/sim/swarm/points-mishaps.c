@@ -193,6 +193,13 @@ void mishap_draw(struct mishap *mishap, enum point_phase phase, uint64_t *chance
     mishap->deed.mask = swarm_draw(chance, UINT64_MAX);
 }
 
+void mishap_spoil_first_pass(struct mishap *mishap)
+{
+    *mishap = (struct mishap){kinds, POINT_PREPARING, AT_DB_HOME, {.ms = 30000}};
+    while (mishap->kind->kind.act != tasks_fail)
+        mishap->kind++;
+}
+
 char *mishap_describe(const struct mishap *mishap)
 {
     static const char *const victims[] = {"the database's home", "the files' home", "a mirror", "the leader",

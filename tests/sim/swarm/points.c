@@ -97,6 +97,8 @@ static void draw_deed(struct deed *deed, bool may_go_back, uint64_t *chance)
     for (size_t i = 0; i < MISHAPS_MAX; i++)
         if (swarm_draw(chance, 4) < 3 - 2 * i)
             mishap_draw(&deed->mishaps[i], draw_phase(deed, chance), chance);
+    if (deed->is_forced && deed->has_extra)
+        mishap_spoil_first_pass(&deed->mishaps[0]);
 }
 
 /* A deed and each of its mishaps can be left out. */
@@ -256,7 +258,7 @@ static void apply(const struct deed *deed)
         json_array_append_new(units, json_pack("{s:s, s:b}", "name", "x5.service", "destroy", true));
     points_post(sim_leader(), "units",
                 json_pack("{s:o, s:[s], s:[s], s:b}", "units", units, "folders", "/srv/shop", "origins",
-                          "laptop", "force", deed->is_forced));
+                          "laptop", "allowSharing", deed->is_forced));
 }
 
 static void start_proxies(void)

@@ -38,7 +38,8 @@ struct mishap {
 };
 
 void mishap_draw(struct mishap *mishap, enum point_phase phase, uint64_t *chance);
-char *mishap_describe(const struct mishap *mishap); /* The caller owns the text. */
+void mishap_spoil_first_pass(struct mishap *mishap); /* So that --force has an effect. */
+char *mishap_describe(const struct mishap *mishap);  /* The caller owns the text. */
 void mishaps_begin(void);
 void mishap_arm(const struct mishap *mishap);
 bool mishaps_go_on(void); /* Not counting the host that stays off. */
