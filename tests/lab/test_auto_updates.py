@@ -152,6 +152,35 @@ def test_a_month_of_nights(cluster: Cluster) -> None:
     assert nights.runs("wiki.service") == {"v4"} and nights.listed("list-releases", "wiki/")[0]["tag"] == "1"
 
 
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=600)
+def test_a_bad_night_returns_with_the_data(cluster: Cluster) -> None:
+    receiver, nights = Receiver(cluster), Nights(cluster)
+    lines = (MARK, *SERVICE, "RollbackWithState=yes")
+    write_quadlet(nights.host, "wiki/worker.container", f"Image={nights.push('worker', 'w1')}", *lines)
+    nights.apply("wiki", nights.push("wiki", "v1"), "Volume=pages:/data", *lines)
+    nights.ctl("exec", "wiki", "sh", "-c", "echo 1 >/data/schema")
+    apply_alerts(cluster, WEBHOOK_URL=f"{receiver.url}/hook", WEBHOOK_FORMAT="json")
+    nights.add("MIN_AGE=0")
+
+    image = Image("bad", config={"Cmd": ["/bin/sh", "-c", "echo 2 >/data/schema; exit 1"]})
+    nights.digests["bad"] = image.digest
+    nights.registry.push("wiki:1", image)
+    nights.push("worker", "w2")
+    for _ in range(2):
+        nights.night()
+        assert nights.runs("wiki.service") == {"v1"} and nights.ctl("exec", "wiki", "cat", "/data/schema") == "1\n"
+    receiver.wait(f"update-failed.{nights.short('bad')}", deadline_s=120)
+
+    # The worker's image was not at fault.
+    nights.push("wiki", "v2")
+    assert "updated: wiki/" in nights.night()
+    assert nights.runs("wiki.service") == {"v2"} and nights.runs("worker.service") == {"w2"}
+    assert sorted(nights.attempts("wiki/")) == ["bad", "v2", "w2", "w2"]
+    began = [change for request in receiver.requests("/hook") for change in json.loads(request["body"])["changes"]
+             if change["state"] == "began" and change["kind"] != "old-data-kept"]
+    assert [alert["parts"] for alert in began] == [[f"update-failed.{nights.short('bad')}"]], began
+
+
 @lab_test(tier="long", hosts=1, deadline_s=600)
 def test_what_a_night_leaves_alone(cluster: Cluster) -> None:
     nights = Nights(cluster)

@@ -24,7 +24,7 @@ NEEDS = Needs(hosts=4, own_disks=True, deadline_s=900)
 DB = "notes-db.service"
 AGENT_TTL_S, INTERVAL_S = 7, 5
 FAILOVER_S = AGENT_TTL_S + 15  # By then, the lease of a lost home has ended, and a failover has begun.
-SEND_ROUND, COPY, FINISH, CHECK, EXCHANGE = 11, 19, 20, 21, 22  # protocol/move_task.h
+SEND_ROUND, COPY, FINISH, CHECK, EXCHANGE = 11, 19, 20, 22, 23  # protocol/move_task.h
 TASKS = {"copying": COPY, "stopping": FINISH, "return-preparing": CHECK, "return-stopping": CHECK, "exchanging": EXCHANGE}
 BY_USER = ("return-preparing", "return-closing")
 # A power cut ends each hold, because it empties /run.

@@ -225,22 +225,30 @@ const struct registry_point *registry_crossed_point(const struct registry *regis
     return crossed;
 }
 
-bool point_is_way_out(const struct registry *registry, const struct registry_point *point)
+/* A job comes first, because its failure also pauses the rollouts that need it. */
+const struct registry_unit *point_failed_unit(const struct registry *registry,
+                                              const struct registry_point *point)
 {
-    if (point->outcome != POINT_FAILED)
-        return false;
+    const struct registry_unit *failed = NULL;
+
     NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
         const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
         const struct registry_revision *newest = unit != NULL ? registry_newest_revision(unit) : NULL;
 
         if (newest == NULL || newest->number <= entry->revision)
             continue;
-        if (revision_has_failed(newest) ||
-            (unit->requirements->job.run_once && unit->runs.finished != RUN_NONE &&
-             unit->runs.finished != RUN_SUCCEEDED))
-            return true;
+        if (unit->requirements->job.run_once && unit->runs.finished != RUN_NONE &&
+            unit->runs.finished != RUN_SUCCEEDED)
+            return unit;
+        if (revision_has_failed(newest) && (failed == NULL || newest->paused_for_needs == 0))
+            failed = unit;
     }
-    return false;
+    return failed;
+}
+
+bool point_is_way_out(const struct registry *registry, const struct registry_point *point)
+{
+    return point->outcome == POINT_FAILED && point_failed_unit(registry, point) != NULL;
 }
 
 bool registry_point_needs(const struct registry *registry, const struct registry_unit *unit,

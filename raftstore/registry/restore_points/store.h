@@ -9,6 +9,9 @@
 /* Appends a point in this phase, with empty texts. */
 struct registry_point *points_append(struct registry *registry, uint64_t id, enum point_phase phase);
 void points_forget(struct registry *registry, struct registry_point *point);
+/* A unit whose revision from the release or a later one has failed; NULL: there is none. */
+const struct registry_unit *point_failed_unit(const struct registry *registry,
+                                              const struct registry_point *point);
 /* The only way into another phase. It reports all units that the phase concerns. */
 void points_move(struct registry *registry, struct registry_point *point, enum point_phase phase);
 

@@ -161,7 +161,8 @@ static void reject(struct registry *registry, struct registry_unit *unit, const 
                 : point->outcome == POINT_ABORTED             ? "the update of its application has not begun"
                                                               : "the update of its application has failed");
 
-    if (newest == NULL || (point->was_opened && registry_rollout(unit) == NULL))
+    if (newest == NULL || (point->was_opened && registry_rollout(unit) == NULL) ||
+        (newest->state == ROLLOUT_FAILED && !newest->healthy && !newest->deferred && !newest->unfinished))
         return;
     newest->healthy = newest->healthy && point->was_opened;
     newest->deferred = false;
@@ -257,8 +258,28 @@ static void return_all(struct registry *registry, const struct registry_point *p
             return_unit(registry, find_unit(registry, names.items[i]), point, is_stopped);
 }
 
+/* As in a rollback of several units, the others name the unit that has taken them along. */
+static void blame(struct registry *registry, const struct registry_point *point)
+{
+    const struct registry_unit *culprit = point_failed_unit(registry, point);
+
+    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
+        const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
+        struct registry_revision *newest =
+            unit != NULL ? (struct registry_revision *)registry_newest_revision(unit) : NULL;
+
+        if (culprit == NULL || unit == culprit || newest == NULL || !entry->is_changed)
+            continue;
+        reject(registry, find_unit(registry, unit->name), point);
+        strlist_done(&newest->failed);
+        strlist_add(&newest->failed, culprit->name);
+    }
+}
+
 void versions_start_old(struct registry *registry, struct registry_point *point)
 {
+    if (!point->was_opened)
+        blame(registry, point);
     return_all(registry, point, true);
     reset_instances(registry, point, true);
 }
