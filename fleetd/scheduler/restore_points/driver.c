@@ -18,6 +18,7 @@
 #define WAIT_MAX_MS     (60 * 60000u) /* For a preparation, or for the end of a job. */
 #define CLOSING_MAX_MS  45000u        /* A proxy may take 30 s to end its requests. */
 #define STOPPING_MAX_MS (10 * 60000u)
+#define WAITING_MAX_MS  (2 * 60000u)
 #define RESTART_MAX_MS  (2 * 60000u)
 #define EXPIRY_CHECK_MS (10 * 60000u) /* The wall clock may be set meanwhile. */
 
@@ -333,12 +334,25 @@ static void review_stopping(struct step *s)
         give_up(s, "the stop and the last copy have taken too long");
 }
 
+/* An ordinary rollout waits for ever, but it does not keep visitors out. */
+static enum trial_verdict judge_trial(struct step *s, struct err *why)
+{
+    const enum trial_verdict verdict = point_judge_trial(s->scheduler, s->point, age_ms(s), why);
+
+    if (verdict != TRIAL_WAITING || find_absent_home(s) != NULL) {
+        s->run->waiting_ms = 0;
+        return verdict == TRIAL_WAITING ? TRIAL_OPEN : verdict;
+    }
+    s->run->waiting_ms = s->run->waiting_ms ?: s->scheduler->now_ms;
+    return s->scheduler->now_ms >= s->run->waiting_ms + WAITING_MAX_MS ? TRIAL_FAILED : TRIAL_OPEN;
+}
+
 /* If the routes opened while a home is away, its mirror could take over with half of the update. */
 static void review_trying(struct step *s)
 {
     const bool is_sealed = s->point->leak[0] == '\0';
     struct err why = {0};
-    const enum trial_verdict verdict = point_judge_trial(s->scheduler, s->point, age_ms(s), &why);
+    const enum trial_verdict verdict = judge_trial(s, &why);
     Fleet__ChangePoint leak = step_to(POINT_TRYING, "");
     int r;
 

@@ -192,6 +192,20 @@ static enum trial_verdict judge_job(const struct registry_unit *job, uint64_t ag
     return TRIAL_OPEN;
 }
 
+static bool is_waiting(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++)
+        HOST_FOREACH (host, host_index_holders(&scheduler->index, instance->name)) {
+            const struct scheduler_report *report = host_report(host, instance->name);
+
+            if (report == NULL || copy_is_launched(report) || report->details->preparing[0] != '\0')
+                return false;
+        }
+    return true;
+}
+
 /* A unit may fail after its own watch, while the routes are still closed for another one. */
 static enum trial_verdict judge_copies(const struct scheduler *scheduler, const struct registry_unit *unit,
                                        struct err *why)
@@ -235,7 +249,7 @@ static enum trial_verdict judge_rollout(const struct scheduler *scheduler, const
         (void)err_set(why, -EAGAIN, "%s", progress.waits_for);
     else
         (void)err_set(why, -EAGAIN, "starting %s", unit->name);
-    return TRIAL_OPEN;
+    return is_waiting(scheduler, unit) ? TRIAL_WAITING : TRIAL_OPEN;
 }
 
 /* A unit that was broken before, and that the release has left alone, decides nothing. */

@@ -23,6 +23,7 @@ const char *point_starting_unit(const struct scheduler *scheduler, const struct 
 
 enum trial_verdict {
     TRIAL_PASSED,
+    TRIAL_WAITING, /* Units wait for a machine or for their Needs=, and no other one is starting. */
     TRIAL_OPEN,
     TRIAL_FAILED,
 };

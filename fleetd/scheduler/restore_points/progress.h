@@ -25,6 +25,7 @@ struct point_run {
     uint64_t begin_ms;
     uint64_t closed_ms;    /* Since when its routes are closed, in any phase; 0: they are open. */
     uint64_t absent_ms;    /* Since when it waits for a machine that does not respond; 0: it does not. */
+    uint64_t waiting_ms;   /* Since when its trial is TRIAL_WAITING; 0: it is not. */
     uint64_t due_ms;       /* Of its next review. */
     struct name_map parts; /* struct part_run, by the id of the move. */
     struct port_looks ports;

@@ -164,6 +164,23 @@ static void client_appears_and_web_fails(void)
     web_fails();
 }
 
+static void nothing_starts(void)
+{
+    reach(POINT_TRYING);
+    pass(60000);
+    assert_int_equal(point()->phase, POINT_TRYING);
+    pass(70000);
+}
+
+static void client_comes_and_goes(void)
+{
+    is_prepared();
+    reach(POINT_TRYING);
+    user_submits(w, "client.service", PLAIN "[X-Fleet]\nNeeds=web\n", LAUNCHED);
+    user_destroys(w, "client.service");
+    web_fails();
+}
+
 static void first_pass_fails(void)
 {
     host("a")->fails[MOVE_TASK_COPY_POINT] = true;
@@ -205,6 +222,8 @@ static void each_trial_gets_its_verdict(void **state)
         {SITE_AT(2), NULL, web_listens_and_fails, POINT_FAILED, 2},
         {SITE_AT(2), NULL, sync_fails, POINT_RETURNED, 1},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_appears_and_web_fails, POINT_FAILED, 2},
+        {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_comes_and_goes, POINT_FAILED, 2},
+        {SITE_AT(2) "Needs=nobody\n", NULL, nothing_starts, POINT_RETURNED, 1},
         {SITE_AT(2), NULL, copy_is_gone_and_web_fails, POINT_FAILED, 2},
         {SITE_AT(2), NULL, first_pass_fails, POINT_ABORTED, 1},
         {SITE_AT(2), NULL, last_pass_fails, POINT_ABORTED, 1},
