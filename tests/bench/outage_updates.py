@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import pairwise
 
 from lab_systems import Cluster
-from restore_points import Notes, give_proxies  # type: ignore[import]
+from restore_points import Notes, give_proxies, show_mounts  # type: ignore[import]
 from test_mirror_lists import mount_disk  # type: ignore[import]
 from test_moves import sh  # type: ignore[import]
 
@@ -67,6 +67,7 @@ class Updates:
     def run(self, row: str) -> bool:
         kind, (_, home, other) = row.removeprefix("update-"), self.cluster.hosts
         mount_disk(home, kind, 4 * SIZE_MB + 400)
+        show_mounts(self.cluster, home)
         site = Notes(self.cluster, kind, [f"MachineID={home.machine_id}", "RollbackWithState=yes"],
                      [f"MachineID={other.machine_id}"], f"{kind}/")
         site.apply()

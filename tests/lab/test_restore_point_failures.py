@@ -16,7 +16,7 @@ from containers import Image, Registry, give_podman
 from fleet import Cluster
 from lab import wait_until
 from real_applications import PASSWORDS, SETTINGS, SOURCES as IMAGE_SOURCES, real_image
-from restore_points import SOURCES, Notes, Site, give_proxies, names_period
+from restore_points import SOURCES, Notes, Site, give_proxies, names_period, show_mounts
 from software_layers import layers_of
 from test_alerts import Receiver, apply_alerts, fail_unit
 from test_mirror_lists import mount_disk
@@ -227,7 +227,7 @@ def test_orders_return_with_their_data(cluster: Cluster) -> None:
 def test_a_blog_returns_with_its_data(cluster: Cluster) -> None:
     db = {"environment": {"MARIADB_DATABASE": "wordpress", "MARIADB_USER": "wordpress", "MARIADB_PASSWORD": PASSWORD,
                           "MARIADB_ROOT_PASSWORD": PASSWORDS["ROOT_PASSWORD"]}, "volumes": ["db:/var/lib/mysql"],
-          "healthcheck": {"test": "mariadb-admin ping", "interval": "30s"}}
+          "healthcheck": {"test": "mariadb-admin --skip-ssl ping", "interval": "30s"}}
     shared = {"environment": {"WORDPRESS_DB_HOST": "db", "WORDPRESS_DB_NAME": "wordpress", "WORDPRESS_DB_USER": "wordpress",
                               "WORDPRESS_DB_PASSWORD": PASSWORD}, "volumes": ["html:/var/www/html"]}
     program = "usr/share/wordpress/visit.php"  # The entry point copies it into the volume.
@@ -266,6 +266,7 @@ def test_a_failed_rollback_names_the_ways_back(cluster: Cluster) -> None:
 def test_a_small_disk_stops_nothing(cluster: Cluster) -> None:
     home = cluster.hosts[0]
     mount_disk(home, "ext4", 128)
+    show_mounts(cluster, home)
     with notes(cluster, "tight", "no space for the copy", "RollbackWithState=yes", parent="ext4/") as site:
         sh(home, "head -c 70M /dev/urandom >/var/lib/ext4/tight-web/large")
         pid, began = home.main_pid("tight-web.service"), time.monotonic()

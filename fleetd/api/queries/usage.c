@@ -21,6 +21,7 @@
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/move/moves.h"
 
 #define ASK_MS        1000u /* The timeout for a host's answer: "fleetctl top" asks every few seconds. */
 #define DISK_PATH_MAX 200u
@@ -106,6 +107,15 @@ static void set_application(const struct registry *registry, json_t *json, const
         http_json_set_text(json, "application", application_name(application_directory(member->directory)));
 }
 
+/* A machine's measurement may be minutes older than "clean". */
+static bool has_restore_point(const struct registry *registry, const char *unit)
+{
+    for (const struct registry_move *move = registry_past_moves(registry); move != NULL; move = move->next)
+        if (move->kind == MOVE_POINT && strlist_has(&move->group.units, unit))
+            return true;
+    return false;
+}
+
 /* 'unit' NULL: the cluster does not have it there any more. 'measured' NULL: it has no processes. */
 static void add_unit(struct asked *asked, const char *name, const struct registry_unit *unit,
                      const json_t *measured)
@@ -135,7 +145,8 @@ static void add_unit(struct asked *asked, const char *name, const struct registr
     copy_count(measured, json, "cpuUsec");
     if (has_size)
         http_json_set_count(json, "dataSize", size);
-    if (read_count(json_object_get(asked->answer, "pointSizes"), name, &size))
+    if (read_count(json_object_get(asked->answer, "pointSizes"), name, &size) &&
+        has_restore_point(api_registry(asked->usage->request), name))
         http_json_set_count(json, "restorePointSize", size);
     if (api_labels_fit(&asked->usage->selector, unit))
         json_array_append(asked->units, json);

@@ -43,6 +43,12 @@ class Step(NamedTuple):
     what: str
 
 
+def show_mounts(cluster: Cluster, host: Host) -> None:
+    """Unlike on a real host, a later mount does not reach the services that run."""
+    host.run(["systemctl", "restart", "fleetd"])
+    cluster.wait_ready()
+
+
 def give_proxies(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     for host in cluster.hosts:
