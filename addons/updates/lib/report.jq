@@ -6,7 +6,8 @@ include "text";
 # The input is an array with the output of "fleetctl release -o json", or an empty one.
 def attempt($plan; $status):
     ($plan.release | {after, digests})
-    + {$status, reason: (first((.[0].units[]? | select(.result == "failed") | .reason), .[0].messages[-1]?, null) | plain)};
+    + {$status, reason: (first((.[0].units[]? | select(.result == "failed") | .reason),
+                               (.[0].messages[]? | select(test("revision [0-9]+ failed"))), .[0].messages[-1]?, null) | plain)};
 
 def lines:
     .name as $name

@@ -12,14 +12,15 @@
 
 /* ---- which point ---- */
 
-/* The newest one in any phase. */
+/* The one with the latest verdict, in any phase. */
 static const struct registry_point *find_newest(const struct registry *registry, uint64_t set,
                                                 unsigned release)
 {
     const struct registry_point *newest = NULL;
 
     for (const struct registry_point *point = registry_points(registry); point != NULL; point = point->next)
-        if (point->set == set && (release == 0 || point->release == release))
+        if (point->set == set && (release == 0 || point->release == release) &&
+            (newest == NULL || point->verdict_wall_ms >= newest->verdict_wall_ms))
             newest = point;
     return newest;
 }
@@ -47,8 +48,9 @@ static int refuse_without_point(const struct registry *registry, uint64_t set, u
 {
     const struct registry_point *kept = registry_kept_point(registry, set, 0);
     _cleanup_(freep) char *why = why_no_point(registry, set, release),
-                          *other =
-                              kept != NULL ? xasprintf("--release=%u has one; ", kept->release - 1) : NULL;
+                          *other = kept != NULL ? xasprintf("--release=%u has one; ",
+                                                            point_earlier_release(registry, kept))
+                                                : NULL;
 
     return err_set(err, -ESTALE, "%s; %sto bring back a backup: fleetctl restore %s/", why, other ?: "",
                    point_application_name(registry, set));
@@ -72,6 +74,16 @@ static int check_releaser(const struct api_request *request, const struct releas
     return 0;
 }
 
+/* The release whose point returns to the one before 'next'. */
+static unsigned find_release(const struct registry *registry, uint64_t set, unsigned next)
+{
+    for (const struct registry_point *point = registry_points(registry); point != NULL; point = point->next)
+        if (point->set == set && point->phase != POINT_ENDED &&
+            point_earlier_release(registry, point) + 1 == next)
+            return point->release;
+    return next;
+}
+
 int api_return_find(const struct api_request *request, const struct release_list *list,
                     const struct return_wish *wish, const struct registry_point **ret, struct err *err)
 {
@@ -79,6 +91,7 @@ int api_return_find(const struct api_request *request, const struct release_list
     const uint64_t set = release_list_newest(list)->set;
     const struct registry_point *point = registry_open_point(registry, set);
     const char *name = point_application_name(registry, set);
+    const unsigned release = find_release(registry, set, wish->release);
 
     if (wish->with_state && api_is_releaser(request))
         return err_set(err, -EACCES, "only an operator may roll back with the data");
@@ -87,11 +100,11 @@ int api_return_find(const struct api_request *request, const struct release_list
         if (point == NULL || point->set != set || !api_sees_point(request, point))
             return err_set(err, -ESTALE, "the restore point has ended meanwhile");
     } else if (point == NULL && wish->with_state) {
-        point = registry_kept_point(registry, set, wish->release);
+        point = registry_kept_point(registry, set, release);
         if (point == NULL)
-            return refuse_without_point(registry, set, wish->release, err);
+            return refuse_without_point(registry, set, release, err);
     }
-    if (point != NULL && wish->release != 0 && wish->release != point->release)
+    if (point != NULL && release != 0 && release != point->release)
         return err_set(err, -EBUSY, POINT_IS_BUSY, name, name);
     *ret = point;
     return point != NULL ? check_releaser(request, list, point, err) : 0;
@@ -148,7 +161,7 @@ static json_t *describe(const struct api_request *request, const struct release_
 
     http_json_set_count(json, "newest", newest);
     http_json_set_nonzero(json, "undoes", newest == point->release ? newest : 0);
-    http_json_set_count(json, "returnsTo", point->release - 1);
+    http_json_set_count(json, "returnsTo", point_earlier_release(api_registry(request), point));
     return json;
 }
 

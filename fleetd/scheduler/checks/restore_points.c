@@ -201,6 +201,23 @@ static void warn_of_foreign_data(const struct unit_changes *changes, struct unit
     }
 }
 
+/* The next update would be refused. */
+static void warn_of_host_data(const struct unit_changes *changes, struct unit_change *first,
+                              const struct member *member, const struct strlist *excluded)
+{
+    const struct state_rules *state = &member->requirements->state;
+
+    for (size_t i = 0;
+         i < state->written.count && registry_is_sticky(changes->registry, member->requirements); i++)
+        if (!state_is_within_any(state->written.items[i], &state->directories) &&
+            !point_words_exclude(excluded, member->name, state->written.items[i]))
+            change_warn(
+                first,
+                "a restore point (RollbackWithState=) cannot copy %s of %s: use a named volume, or leave "
+                "it out with RollbackExclude=",
+                state->written.items[i], member->name);
+}
+
 static bool excludes_any(const struct members *members, const char *word)
 {
     for (const struct member *member = members->items; member < members->items + members->count; member++) {
@@ -231,6 +248,8 @@ static void warn_of_application(const struct unit_changes *changes, struct unit_
         warn_of_foreign_data(changes, first, member);
     }
     list_excluded(&members, &excluded);
+    for (const struct member *member = members.items; member < members.items + members.count; member++)
+        warn_of_host_data(changes, first, member, &excluded);
     for (size_t i = 0; i < excluded.count; i++)
         if (!excludes_any(&members, excluded.items[i]))
             change_warn(first, "RollbackExclude=%s matches no data of the application", excluded.items[i]);

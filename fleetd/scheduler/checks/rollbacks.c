@@ -75,7 +75,7 @@ int check_other_data(struct unit_changes *changes, struct unit_change *change, s
     const struct registry_content *checked = change->back_to->content;
     const struct registry_unit *instance;
 
-    if (registry_level(changes->registry) < FEATURE_LEVEL_RELEASE_RECORD)
+    if (registry_level(changes->registry) < FEATURE_LEVEL_RELEASE_RECORD || changes->returns_data)
         return 0;
     for (size_t i = 0; (instance = registry_rollout_instance(changes->registry, change->before, i)) != NULL;
          i++) {

@@ -71,6 +71,17 @@ static bool has_old_copy(const struct registry *registry, const struct registry_
     return move->phase == MOVE_DONE && (!move_swaps_roles(move) || move->reason[0] != '\0');
 }
 
+static const char *label_of(const struct registry_move *move)
+{
+    if (move->kind == MOVE_POINT)
+        return " (a restore point)";
+    if (move->kind != MOVE_RESTORE)
+        return "";
+    if (move->remark == NULL)
+        return " (from before a restore)";
+    return move->is_newer ? " (with discarded writes)" : " (of a failed release)";
+}
+
 /* Names the further copies that "clean --what=moved" deletes with 'best'. A long reason loses its middle. So
  * if they do not fit, it begins with their number and the command that lists them. */
 static void add_other_copies(const struct scheduler *scheduler, const char *unit,
@@ -89,9 +100,7 @@ static void add_other_copies(const struct scheduler *scheduler, const char *unit
                 !attempt_machine_is_removed(scheduler, move_keeper(move)))
                 strbuf_addf(&others, "%s.fleet-move-%" PRIu64 "-* on %s%s", count++ > 1 ? ", " : "",
                             move_work_id(move), scheduler_hostname(scheduler, move_keeper(move)),
-                            move->kind == MOVE_POINT                             ? " (a restore point)"
-                            : move->kind == MOVE_RESTORE && move->remark == NULL ? " (from before a restore)"
-                                                                                 : "");
+                            label_of(move));
     if (count == 1)
         return;
     list = xasprintf("; clean deletes all %zu copies (--dry-run lists them), so look also at %s", count,
@@ -110,9 +119,10 @@ static void add_other_copies(const struct scheduler *scheduler, const char *unit
 static char *add_remedy(const struct scheduler *scheduler, const struct registry_unit *unit,
                         const struct registry_move *best, struct strbuf *reason, struct findings *out)
 {
-    const bool is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
-                           (best->is_newer || (move_is_failover(best) &&
-                                               trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
+    const bool is_better =
+        registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
+        ((best->is_newer && move_is_mirror(best)) ||
+         (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
     _cleanup_(freep) char *move = problem_advice("fleetctl move %s", unit->name),
                           *revert = xasprintf("%s --kept=%" PRIu64, move, best->id),
                           *restore = problem_advice("fleetctl restore %s", unit->name),

@@ -109,7 +109,7 @@ static void describe_return(const struct registry *registry, const struct regist
     origin->message = point->outcome == POINT_ABORTED ? "" : "with its data";
     origin->note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_UNDO;
     origin->note.set = point->set;
-    origin->note.returns_to = point->release - 1;
+    origin->note.returns_to = point_earlier_release(registry, point);
     origin->note.undoes =
         list != NULL && release_list_newest(list)->number == point->release ? point->release : 0;
 }

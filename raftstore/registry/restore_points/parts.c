@@ -322,6 +322,7 @@ void parts_keep_replaced(struct registry *registry, struct registry_point *point
             continue;
         part->kind = MOVE_RESTORE;
         part->mirror_id = 0;
+        part->is_newer = point->outcome == POINT_UNDONE; /* It has writes that no other copy has. */
         registry_set_string(&part->remark, what);
     }
     point->part_count = 0;

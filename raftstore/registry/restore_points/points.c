@@ -10,6 +10,7 @@
 #include "base/name_set.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/releases/releases.h"
 #include "raftstore/registry/restore_points/store.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
@@ -123,6 +124,35 @@ const struct registry_content *point_earlier_content(const struct registry *regi
 
     return entry != NULL && entry->hash[0] != '\0' ? registry_find_content(registry, unit, entry->hash)
                                                    : NULL;
+}
+
+/* Whether the units had the files of this release when the point was made. */
+static bool had_release(const struct registry *registry, const struct registry_point *point,
+                        const struct registry_release *release)
+{
+    NAME_MAP_FOREACH (const struct release_unit, changed, &release->units) {
+        const struct point_unit *entry = name_map_get(&point->units, name_map_name(changed));
+        const struct registry_revision *revision = release_revision(registry, release, changed);
+
+        if (entry != NULL && revision != NULL && !streq(revision->content->hash, entry->hash))
+            return false;
+    }
+    return true;
+}
+
+unsigned point_earlier_release(const struct registry *registry, const struct registry_point *point)
+{
+    const struct registry_release *release;
+    const struct release_list *list;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(point->set, id);
+    list = registry_releases(registry, id);
+    for (unsigned number = point->release - 1;
+         list != NULL && (release = release_list_find(list, number)) != NULL; number--)
+        if (had_release(registry, point, release))
+            return number;
+    return point->release - 1;
 }
 
 static bool publishes(const struct registry_unit *unit, const struct registry_content *content)

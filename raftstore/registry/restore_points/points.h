@@ -139,6 +139,8 @@ void point_add_instances(const struct registry *registry, uint64_t set, struct s
 const struct registry_content *point_earlier_content(const struct registry *registry,
                                                      const struct registry_point *point,
                                                      const struct registry_unit *unit);
+/* The release to which it returns. Those in between have failed, and were taken back. */
+unsigned point_earlier_release(const struct registry *registry, const struct registry_point *point);
 /* Adds the services whose routes it closes. */
 void point_add_published(const struct registry *registry, const struct registry_point *point,
                          struct strlist *services);
