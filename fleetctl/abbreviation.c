@@ -38,7 +38,7 @@ static const char *const names[ERA_COUNT] = {
         "--lost --network --no-build --now --package --prepare --replace-machine --snapshot --undo "
         "--regenerate "
         "--update-credentials ",
-    [ERA_3_3] = " list-backups list-releases --entrypoint --hostnames --release ",
+    [ERA_3_3] = " list-backups list-releases --entrypoint --hostnames --release --resolved ",
 };
 
 static enum era era_of(const char *name)
