@@ -167,7 +167,6 @@ static int complete(const struct site *site, struct err *err)
 int point_finish(struct site *sites, size_t count, struct err *err)
 {
     _cleanup_(pass_done) struct pass pass = {0};
-    struct shadow_result result;
 
     if (begin_pass(&pass, sites, count, err) < 0)
         return -EIO;
@@ -175,8 +174,7 @@ int point_finish(struct site *sites, size_t count, struct err *err)
         if (site_check_writers(pass.shadows[i].data, NULL, err) < 0 ||
             condition_check(pass.sites[i], err) < 0)
             return site_blame(pass.sites[i], -EBUSY, err);
-    if (shadows_update(pass.shadows, pass.count, NULL, LAST_PASS_MAX_MS, &result, err) < 0 ||
-        sync_copies(&pass, err) < 0)
+    if (shadows_finish(pass.shadows, pass.count, LAST_PASS_MAX_MS, err) < 0 || sync_copies(&pass, err) < 0)
         return -EIO;
     for (size_t i = 0; i < pass.count; i++)
         if (complete(pass.sites[i], err) < 0)

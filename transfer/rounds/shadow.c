@@ -205,15 +205,14 @@ int shadows_update(struct shadow *shadows, size_t count, const struct strlist *u
     struct freeze freeze = {0};
     uint64_t digest = 0;
     size_t unsure = 0;
-    int r = units != NULL ? copy_running(&u, err) : 0;
+    int r = copy_running(&u, err);
 
     if (r < 0)
         return r;
     for (size_t i = 0; i < count; i++)
         hints_include_opens(shadows[i].roster.hints);
     hint_at_held_files(&u, NULL);
-    r = freeze_begin(&freeze, units ?: &(struct strlist){0}, pause_max_ms, err)
-            ?: copy_frozen(&u, &freeze, err);
+    r = freeze_begin(&freeze, units, pause_max_ms, err) ?: copy_frozen(&u, &freeze, err);
     ret->pause_ms = freeze_end(&freeze);
     for (struct shadow *shadow = shadows; shadow < shadows + count && r == 0; shadow++) {
         digest += roster_digest(&shadow->roster);
@@ -224,6 +223,19 @@ int shadows_update(struct shadow *shadows, size_t count, const struct strlist *u
         shadow->roster.knows_copy = shadow->is_unlisted = true;
     }
     ret->digest = unsure > 0 ? 0 : digest;
+    return r;
+}
+
+int shadows_finish(struct shadow *shadows, size_t count, uint64_t max_ms, struct err *err)
+{
+    struct update u = {shadows, count, max_ms};
+    struct freeze freeze = {0};
+    int r;
+
+    for (size_t i = 0; i < count; i++)
+        hints_include_opens(shadows[i].roster.hints);
+    r = freeze_begin(&freeze, &(struct strlist){0}, max_ms, err) ?: copy_frozen(&u, &freeze, err);
+    (void)freeze_end(&freeze);
     return r;
 }
 

@@ -26,13 +26,15 @@ int shadows_survey(struct shadow *shadows, size_t count, uint64_t *ret_digest, s
 
 /* After a survey. Remove the rosters' files first. Pauses the units for at most 'pause_max_ms'. After an
  * error, the shadows are of no use until the next update. -ENOSPC: the disk is too small for them. */
-/* With 'units' NULL, they have stopped, so there is no pass before the last one. */
 int shadows_update(struct shadow *shadows, size_t count, const struct strlist *units, uint64_t pause_max_ms,
                    struct shadow_result *ret, struct err *err);
 
 /* After a survey: only the passes that shadows_update() makes before the pause. The copy is of no moment, but
  * a later update with these rosters has little left to do. */
 int shadows_approach(struct shadow *shadows, size_t count, struct err *err);
+
+/* After a survey: only the last pass, for data whose units have stopped. No update may follow. */
+int shadows_finish(struct shadow *shadows, size_t count, uint64_t max_ms, struct err *err);
 
 /* Walks the copy, and returns whether only updates have changed it. If not, the next one compares all. */
 bool shadow_verify(struct shadow *shadow);
