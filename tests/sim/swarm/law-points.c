@@ -468,7 +468,9 @@ const char *points_law_flaw(void)
         if (unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.ends && part != PART_PROXY &&
             part != PART_TIMED && !serves(unit))
             return FLAW("%s does not serve", unit->name);
-        if (unit->runs.finished == RUN_FAILED && part == PART_JOB)
+        /* A rollback without the data leaves a job as it is. */
+        if (unit->runs.finished == RUN_FAILED && part == PART_JOB &&
+            law.levels[release_of(unit->content->text)] != 0)
             return FLAW("%s has failed", unit->name);
         if (!migrates(unit->name) || (unit->desired == UNIT_STATE_INACTIVE && part != PART_JOB))
             continue;
