@@ -89,9 +89,9 @@ def test_one_screen_tells_of_the_site_its_release_and_its_loss(cluster: Cluster)
     leader = cluster.leader()
     assert leader is not None
     silent = cluster.others_of(leader)[0]
-    silent.run("systemctl kill --kill-whom=main -s STOP fleetd.service")
+    silent.systemctl("kill", "--kill-whom=main", "--signal=STOP", "fleetd.service")
     shown = cluster.ctl(leader, "status", "shop/", check=False, timeout=90).stdout
-    silent.run("systemctl kill --kill-whom=main -s CONT fleetd.service")
+    silent.systemctl("kill", "--kill-whom=main", "--signal=CONT", "fleetd.service")
     assert f"responds with 200; not served by {silent.name}" in shown, shown
 
     asked = cluster.others_of(home)[0]
