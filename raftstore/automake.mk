@@ -95,6 +95,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/releases/verdict.c raftstore/registry/releases/verdict.h \
 	raftstore/registry/restore_points/beginning.c \
 	raftstore/registry/restore_points/leaks.c \
+	raftstore/registry/restore_points/needed.c \
 	raftstore/registry/restore_points/parts.c \
 	raftstore/registry/restore_points/phases.c \
 	raftstore/registry/restore_points/point_changes.c \

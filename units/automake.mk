@@ -31,6 +31,7 @@ units_libunits_a_SOURCES = \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \
 	units/local_state/mirror.c units/local_state/mirror.h \
+	units/local_state/excluded.c \
 	units/local_state/restore_point.c units/local_state/restore_point.h \
 	units/local_state/rules.c units/local_state/rules.h \
 	units/local_state/loose.c units/local_state/loose.h \

@@ -46,6 +46,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/releases/source.c fleetd/api/releases/source.h fleetd/api/units/rollback.c fleetd/api/units/rollback.h \
 	fleetd/api/releases/scope.c fleetd/api/releases/scope.h fleetd/api/releases/screen.c fleetd/api/releases/screen.h \
 	fleetd/api/units/batch_releases.c \
+	fleetd/api/restore_points/list.c \
 	fleetd/api/restore_points/points.c fleetd/api/restore_points/points.h \
 	fleetd/api/restore_points/returns.c fleetd/api/restore_points/returns.h \
 	fleetd/api/labels.c fleetd/api/labels.h \

@@ -526,12 +526,25 @@ static bool status_unprepared(struct scheduler_status *status, const struct sche
     return true;
 }
 
+/* Returns whether a move or a restore point keeps the unit off its machine. */
+static bool status_held(struct scheduler_status *status, const struct scheduler *scheduler,
+                        const struct host *host, const struct registry_unit *unit)
+{
+    const struct registry_move *move = mover_hold(scheduler, host, unit);
+    const struct registry_point *point = registry_holding_point(scheduler->registry, unit, host->id);
+
+    if (move == NULL && point == NULL)
+        return false;
+    set_outcome(status, OUTCOME_WAITING,
+                move != NULL ? mover_describe(scheduler, move) : point_describe(scheduler, point));
+    return true;
+}
+
 static void status_placed(struct scheduler_status *status, const struct scheduler *scheduler,
                           const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
     const struct scheduler_report *report = host_report(host, unit->name);
-    const struct registry_point *point;
     enum unit_outcome outcome;
     char *job;
 
@@ -550,15 +563,8 @@ static void status_placed(struct scheduler_status *status, const struct schedule
                                   : "rescheduling the unit"));
         return;
     }
-    if (mover_hold(scheduler, host, unit) != NULL) {
-        set_outcome(status, OUTCOME_WAITING, mover_describe(scheduler, mover_hold(scheduler, host, unit)));
+    if (status_held(status, scheduler, host, unit))
         return;
-    }
-    point = registry_holding_point(scheduler->registry, unit, host->id);
-    if (point != NULL) {
-        set_outcome(status, OUTCOME_WAITING, point_describe(scheduler, point));
-        return;
-    }
     if (host->state == MACHINE_READY && status_unprepared(status, scheduler, unit))
         return;
     if (host->state == MACHINE_MISSING || host->state == MACHINE_HUNG ||

@@ -56,7 +56,7 @@ class Echo(socketserver.BaseRequestHandler):
 
 def serve(port: int, handler: type[socketserver.BaseRequestHandler]) -> ThreadingHTTPServer:
     server = ThreadingHTTPServer(("127.0.0.1", port), handler)
-    server.handle_error = lambda *_: None  # type: ignore[method-assign]
+    server.handle_error = lambda *_: None  # type: ignore[assignment]
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     return server
 
@@ -133,7 +133,7 @@ class Proxy:
         self.env = {"PATH": f"{HOME}/path:{os.environ['PATH']}", "CREDENTIALS_DIRECTORY": f"{HOME}/credentials"}
         for line in (HOME / "publish-config.service").read_text().replace("%Y", str(HOME)).splitlines():
             if line.startswith("Environment="):
-                self.env.update(word.split("=") for word in line.removeprefix("Environment=").split())
+                self.env.update(word.partition("=")[::2] for word in line.removeprefix("Environment=").split())
         self.routes = ROUTES
         (HOME / "credentials/fleet.routes").write_text(ROUTES)
         self.master: subprocess.Popen[bytes] | None = None
@@ -317,8 +317,8 @@ def test_other_routes_stay_as_they_are(p: Proxy) -> None:
 
 
 def test_a_proxy_starts_closed(p: Proxy) -> None:
-    for closed, wanted in ((["web"], 503), ([], 200), (["web"], 503)):
-        p.configure(*closed)
+    for closed, wanted in (("web", 503), ("", 200), ("web", 503)):
+        p.configure(*closed.split())
         p.start()
         assert status() == wanted
         p.stop()
@@ -337,7 +337,7 @@ def test_opening_comes_first_and_closing_last(p: Proxy) -> None:
 def test_a_worker_of_an_older_version(p: Proxy) -> None:
     p.make_older()
     p.start()
-    first, second, third, _last = idle(), idle(), idle(), idle()
+    first, second, third, last = idle(), idle(), idle(), idle()
     p.configure("web")
     assert status(path="/lost", on=first) == 503 and "/lost" not in seen and status("other", on=second) == 200
     p.configure()
@@ -345,6 +345,7 @@ def test_a_worker_of_an_older_version(p: Proxy) -> None:
     (HOME / "conf.d/frontend.cfg").write_text("use_backend web.8001 if { path /side }\n")
     hurry()
     p.configure("web", fails="older version")
+    last.close()
 
 
 def hurry() -> None:
@@ -355,13 +356,14 @@ def hurry() -> None:
 def test_a_silent_worker_fails_the_unit(p: Proxy) -> None:
     hurry()
     p.start()
-    old, _held = workers()[0], idle()
+    old, held = workers()[0], idle()
     p.configure(reloads=True)
     os.kill(old, signal.SIGSTOP)
     try:
         p.configure("web", fails="has not confirmed")
     finally:
         os.kill(old, signal.SIGCONT)
+        held.close()
 
 
 def test_health_needs_an_open_service_to_fail(p: Proxy) -> None:

@@ -91,7 +91,7 @@ def test_updates_decide_for_an_image(b: Bench) -> None:
         (wiki(containers=[container(), job | {"isFollowed": False}]), "held"),
         (wiki(settings={"mode": "notify"}), "held"),
         (wiki(settings={"mode": "notify"}, containers=UPDATED), "current"),
-        (wiki(id="none", releases=None, state=None), "held"),
+        (wiki(id="none", state=None) | {"releases": None}, "held"),
         # An older fault.
         *((wiki(state=state), "waiting") for state in ("degraded", "changing", "unknown")),
         (wiki(state="stopped", hasData=True), "unchecked"),
@@ -109,7 +109,7 @@ def test_updates_decide_for_an_image(b: Bench) -> None:
         (wiki(release(2, "rolled-back", NEW, **ABORTED), histories=[history(NEW)]), "due"),
         (wiki(release(2, "rolled-back"), histories=[history(NEW)]), "failed"),
         (wiki(notices=[FAILED]), "failed"),
-        (wiki(notices=[FAILED], id="none", releases=None), "failed"),
+        (wiki(notices=[FAILED], id="none") | {"releases": None}, "failed"),
         (wiki(undo, release(2, "done", NEW, undoneBy=3)), "waiting"),
         (wiki(release(4), undo, release(2, "done", NEW)), "failed"),
         (wiki(release(2, "failed", NEW), containers=UPDATED, state="degraded"), "failed"),
@@ -211,8 +211,8 @@ def test_updates_find_containers_and_data(b: Bench) -> None:
         (cluster(unit("web.service", "X-Fleet Needs pg.service", "X-Fleet Needs ", "X-Fleet Needs mail")), False),
     ])
     table(b, "survey", 'survey("update")[0].containers[0].withState', [
-        (cluster(unit("web.service", *(f"X-Fleet RollbackWithState {value}" for value in values))), expected)
-        for values, expected in [([], None), (["True"], "yes"), (["yes", "off"], "no"), (["yes", ""], None)]])
+        (cluster(unit("web.service", *(f"X-Fleet RollbackWithState {value}" for value in values.split(",")[1:]))), expected)
+        for values, expected in [("", None), (",True", "yes"), (",yes,off", "no"), (",yes,", None)]])
     rows = [cluster(unit(), unit("worker.service"), plain),
             cluster(unit("web@1.service", replicaOf="web@.service"), unit("web@.service")),
             cluster(unit(taggedImage=None)), cluster(unit("alone.service")), cluster(plain)]

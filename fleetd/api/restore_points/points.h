@@ -9,6 +9,9 @@
 /* A releaser sees a point only if its release has changed one of the releaser's units. */
 bool api_sees_point(const struct api_request *request, const struct registry_point *point);
 
+/* 'application' is an ID. */
+bool api_point_is_of(const struct registry_point *point, const char *application);
+
 /* The caller owns the object. */
 json_t *api_point_json(const struct api_request *request, const struct registry_point *point);
 

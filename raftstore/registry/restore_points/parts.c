@@ -186,40 +186,16 @@ int point_check_data(const struct registry *registry, uint64_t set, const struct
 
 /* ---- the parts ---- */
 
-static struct registry_move *find_part(const struct registry *registry, uint64_t id)
-{
-    const struct registry_move *move = registry_move(registry, id);
-
-    return move != NULL && move->kind == MOVE_POINT ? (struct registry_move *)move : NULL;
-}
-
-static bool is_at_home(const struct registry *registry, const struct registry_move *part, size_t index)
-{
-    const struct registry_home *home = registry_recorded_home(registry, part->group.units.items[index]);
-
-    return home != NULL && streq(home->machine_id, part->from) && home->since <= part->id;
-}
-
-const struct registry_move *point_part(const struct registry *registry, const struct registry_point *point,
-                                       size_t index)
-{
-    const struct registry_move *part = find_part(registry, point->parts[index]);
-
-    for (size_t i = 0; part != NULL && i < part->group.units.count; i++)
-        if (is_at_home(registry, part, i))
-            return part;
-    return NULL;
-}
-
 int point_check_copies(const struct registry *registry, const struct registry_point *point, struct err *err)
 {
     for (size_t i = 0; i < point->part_count; i++) {
-        const struct registry_move *part = find_part(registry, point->parts[i]);
+        const struct registry_move *part = points_find_part(registry, point->parts[i]);
 
         if (part == NULL)
             return err_set(err, -ESTALE, "one of its copies was deleted");
         for (size_t j = 0; j < part->group.units.count; j++)
-            if (registry_unit(registry, part->group.units.items[j]) != NULL && !is_at_home(registry, part, j))
+            if (registry_unit(registry, part->group.units.items[j]) != NULL &&
+                !points_is_at_home(registry, part, j))
                 return err_set(err, -ESTALE, "the data of %s has left its home", part->group.units.items[j]);
     }
     return 0;
@@ -230,7 +206,7 @@ int point_check_whole(const struct registry *registry, const struct registry_poi
     if (point_check_copies(registry, point, err) < 0)
         return -ESTALE;
     for (size_t i = 0; i < point->part_count; i++) {
-        const struct registry_move *part = find_part(registry, point->parts[i]);
+        const struct registry_move *part = points_find_part(registry, point->parts[i]);
         const struct registry_machine *machine = registry_machine(registry, part->from);
 
         if (machine == NULL || !machine->registered)
@@ -291,7 +267,7 @@ int parts_make(struct registry *registry, struct registry_point *point, struct e
 void parts_join_mirrors(struct registry *registry, const struct registry_point *point, bool joins)
 {
     for (size_t i = 0; i < point->part_count; i++) {
-        struct registry_move *part = find_part(registry, point->parts[i]);
+        struct registry_move *part = points_find_part(registry, point->parts[i]);
 
         if (part != NULL)
             part->mirror_id = joins ? find_mirror(registry, part->from, &part->group.directories) : 0;
@@ -333,7 +309,7 @@ void parts_forget(struct registry *registry, struct registry_point *point, uint6
     size_t left = 0;
 
     for (size_t i = 0; i < point->part_count; i++) {
-        struct registry_move *part = find_part(registry, point->parts[i]);
+        struct registry_move *part = points_find_part(registry, point->parts[i]);
 
         if (part != NULL && part->id == id)
             registry_move_forget(registry, part);

@@ -39,10 +39,11 @@ static int check_units(const struct registry *registry, const struct registry_po
                            "the earlier files",
                            name);
         if (unit != NULL && point_earlier_content(registry, point, unit) == NULL)
-            return err_set(err, -ESTALE,
-                           "%s was created anew, so its history lacks the earlier unit file: apply that file "
-                           "first, with --force",
-                           name);
+            return err_set(
+                err, -ESTALE,
+                "%s was created again, so its history lacks the earlier unit file: apply that file "
+                "first, with --force",
+                name);
         if (registry_move_of(registry, name) != NULL)
             return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, name, name);
     }

@@ -87,6 +87,33 @@ const char *point_application_name(const struct registry *registry, uint64_t set
     return directory != NULL ? application_name(directory) : "APPLICATION";
 }
 
+/* ---- its parts ---- */
+
+struct registry_move *points_find_part(const struct registry *registry, uint64_t id)
+{
+    const struct registry_move *move = registry_move(registry, id);
+
+    return move != NULL && move->kind == MOVE_POINT ? (struct registry_move *)move : NULL;
+}
+
+bool points_is_at_home(const struct registry *registry, const struct registry_move *part, size_t index)
+{
+    const struct registry_home *home = registry_recorded_home(registry, part->group.units.items[index]);
+
+    return home != NULL && streq(home->machine_id, part->from) && home->since <= part->id;
+}
+
+const struct registry_move *point_part(const struct registry *registry, const struct registry_point *point,
+                                       size_t index)
+{
+    const struct registry_move *part = points_find_part(registry, point->parts[index]);
+
+    for (size_t i = 0; part != NULL && i < part->group.units.count; i++)
+        if (points_is_at_home(registry, part, i))
+            return part;
+    return NULL;
+}
+
 /* ---- its units ---- */
 
 /* A replica has the entry of its template. */
@@ -279,19 +306,6 @@ const struct registry_unit *point_failed_unit(const struct registry *registry,
 bool point_is_way_out(const struct registry *registry, const struct registry_point *point)
 {
     return point->outcome == POINT_FAILED && point_failed_unit(registry, point) != NULL;
-}
-
-bool registry_point_needs(const struct registry *registry, const struct registry_unit *unit,
-                          const struct registry_revision *revision)
-{
-    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
-        const struct point_unit *entry =
-            point->phase != POINT_ENDED ? name_map_get(&point->units, unit->name) : NULL;
-
-        if (entry != NULL && streq(entry->hash, revision->content->hash))
-            return revision == registry_revision_with(registry, unit, revision->content);
-    }
-    return false;
 }
 
 /* ---- changes ---- */

@@ -127,9 +127,10 @@ const struct registry_point *registry_crossed_point(const struct registry *regis
                                                     const struct registry_revision *to);
 /* Whether its release has failed, and a unit has not been healthy since. */
 bool point_is_way_out(const struct registry *registry, const struct registry_point *point);
-/* Whether a return would bring this revision back. */
-bool registry_point_needs(const struct registry *registry, const struct registry_unit *unit,
-                          const struct registry_revision *revision);
+
+/* NULL: the part is deleted, or no unit has its home there any more. */
+const struct registry_move *point_part(const struct registry *registry, const struct registry_point *point,
+                                       size_t index);
 
 /* "wiki". Borrowed. */
 const char *point_application_name(const struct registry *registry, uint64_t set);
@@ -145,14 +146,17 @@ unsigned point_earlier_release(const struct registry *registry, const struct reg
 void point_add_published(const struct registry *registry, const struct registry_point *point,
                          struct strlist *services);
 
+/* ---- needed.c ---- */
+
+/* Whether a return would bring this revision back. */
+bool registry_point_needs(const struct registry *registry, const struct registry_unit *unit,
+                          const struct registry_revision *revision);
+
 /* ---- parts.c: a part is the data that has one home and one mirror ---- */
 
 /* -EBUSY: fleet cannot copy all data of the application. 'excluded' are words of RollbackExclude=. */
 int point_check_data(const struct registry *registry, uint64_t set, const struct strlist *excluded,
                      struct err *err);
-/* NULL: the part is deleted, or no unit has its home there any more. */
-const struct registry_move *point_part(const struct registry *registry, const struct registry_point *point,
-                                       size_t index);
 /* -ESTALE: a part is deleted, or is no longer beside the data. */
 int point_check_copies(const struct registry *registry, const struct registry_point *point, struct err *err);
 /* The same, or its home was removed. Until the routes open, a mirror can stand in for that home. */
