@@ -272,6 +272,21 @@ static void start_proxies(void)
     points_post(sim_leader(), "units", json_pack("{s:[o]}", "units", item));
 }
 
+/* The refusal then says to use --force. */
+static bool has_lost_unit(void)
+{
+    const struct registry_point *point =
+        registry_kept_point(sim_truth(), registry_points(sim_truth())->set, 0);
+
+    if (point == NULL)
+        return false;
+    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units)
+        if (entry->hash[0] != '\0' && !entry->is_removed &&
+            registry_unit(sim_truth(), name_map_name(entry)) == NULL)
+            return true;
+    return false;
+}
+
 void points_roll_back(struct sim_host *at, bool with_state)
 {
     char id[REGISTRY_SET_KEY_SIZE];
@@ -279,7 +294,8 @@ void points_roll_back(struct sim_host *at, bool with_state)
     registry_application_of(sim_truth(), swarm.apps[PART_DB].name, id);
     points_law_asked_back(with_state);
     points_post(at, "rollbacks",
-                with_state ? json_pack("{s:s, s:b}", "application", id, "withState", true)
+                with_state ? json_pack("{s:s, s:b, s:b}", "application", id, "withState", true, "force",
+                                       registry_points(sim_truth()) != NULL && has_lost_unit())
                            : json_pack("{s:s}", "application", id));
 }
 
