@@ -456,6 +456,15 @@ static bool serves(const struct registry_unit *unit)
     return process != NULL && process->running && !sim_page_of(sim_process_text(process))->is_broken;
 }
 
+/* A rollback without the data leaves a failed job as it is, and an added unit that waits for that job. */
+static bool is_left_by_rollback(const struct registry_unit *unit)
+{
+    const struct registry_unit *job = registry_unit(sim_truth(), swarm.apps[PART_JOB].name);
+
+    return (unit == job || part_of(unit->name) == PART_EXTRA) && job != NULL &&
+           job->runs.finished == RUN_FAILED && law.levels[release_of(job->content->text)] == 0;
+}
+
 const char *points_law_flaw(void)
 {
     size_t count;
@@ -466,11 +475,9 @@ const char *points_law_flaw(void)
         const enum part part = part_of(unit->name);
 
         if (unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.ends && part != PART_PROXY &&
-            part != PART_TIMED && !serves(unit))
+            part != PART_TIMED && !serves(unit) && !is_left_by_rollback(unit))
             return FLAW("%s does not serve", unit->name);
-        /* A rollback without the data leaves a job as it is. */
-        if (unit->runs.finished == RUN_FAILED && part == PART_JOB &&
-            law.levels[release_of(unit->content->text)] != 0)
+        if (unit->runs.finished == RUN_FAILED && part == PART_JOB && !is_left_by_rollback(unit))
             return FLAW("%s has failed", unit->name);
         if (!migrates(unit->name) || (unit->desired == UNIT_STATE_INACTIVE && part != PART_JOB))
             continue;

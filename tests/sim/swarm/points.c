@@ -281,8 +281,7 @@ static bool has_lost_unit(void)
     if (point == NULL)
         return false;
     NAME_MAP_FOREACH (const struct point_unit, entry, &point->units)
-        if (entry->hash[0] != '\0' && !entry->is_removed &&
-            registry_unit(sim_truth(), name_map_name(entry)) == NULL)
+        if (entry->hash[0] != '\0' && registry_unit(sim_truth(), name_map_name(entry)) == NULL)
             return true;
     return false;
 }
@@ -502,7 +501,7 @@ static void let_week_pass(void)
     await_whole();
     for (const struct registry_point *point = registry_points(sim_truth()); point != NULL;
          point = point->next)
-        if (point->phase != POINT_ENDED)
+        if (point->phase != POINT_ENDED && !point_is_way_out(sim_truth(), point))
             sim_fail("law 50: the restore point of release %u outlasts its week", point->release);
 }
 
