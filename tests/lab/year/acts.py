@@ -849,7 +849,7 @@ def program_is_missing(judge: Judge) -> None:
     helper = "[Service]\nRestart=always\nExecStart=/run/year-program infinity\n[X-Fleet]\nUpdateWatchSec=2s\n"
     other = "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nReplaces=blog-helper.service\n"
     for host in (home, able):
-        host.run(["ln", "-sf", "/bin/sleep", "/run/year-program"])
+        host.write("/run/year-program", "#!/bin/sh\nexec sleep \"$@\"\n", 0o755)
     judge.run(f"fleetctl cordon {lacking.name} {able.name}")
     with blog_with(judge, {"blog-helper.service": helper}):
         judge.site.write("evictor.service", other)
