@@ -16,7 +16,10 @@
 #include "raftstore/registry/homes/sharers.h"
 #include "raftstore/registry/machine_names.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "units/name.h"
+
+#define CLOCKS_DIFFER_MS 60000u
 
 static const struct {
     enum failover_verdict verdict;
@@ -229,6 +232,20 @@ static uint64_t silence_ms(const struct inquiry *q)
     return q->home_state == MACHINE_READY ? q->written_ms : q->home->message_ms;
 }
 
+/* A user accepts any loss, but the earlier revisions must not get the data of a release that was undone. The
+ * first round after the return ends that. */
+static void judge_undone_data(struct inquiry *q)
+{
+    const struct registry_point *point = registry_undone_point(q->scheduler->registry, move_unit(q->mirror));
+
+    if (point != NULL && q->run->copy.wall_ms <= point->verdict_wall_ms + CLOCKS_DIFFER_MS)
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR,
+               "the copy on %s still has the data of release %u, which was rolled back: wait for the next "
+               "round, or "
+               "first apply the files of that release without RollbackWithState=",
+               q->mirror_name, point->release);
+}
+
 static void judge_loss(struct inquiry *q)
 {
     const struct mirror_copy *copy = &q->run->copy;
@@ -253,6 +270,8 @@ static void judge_loss(struct inquiry *q)
              time);
     else if (risk != MIGRATION_NONE)
         WARN(q, "the copy is from before the latest update, job or restore: repeat any migration");
+    if (q->asker == BY_USER && risk != MIGRATION_NONE)
+        judge_undone_data(q);
     if (q->asker == BY_USER)
         return;
     q->result.is_complete =

@@ -282,6 +282,29 @@ const struct registry_point *registry_crossed_point(const struct registry *regis
     return crossed;
 }
 
+const struct registry_point *registry_undone_point(const struct registry *registry, const char *unit)
+{
+    const struct registry_unit *member =
+        registry->points != NULL ? registry_application_member(registry, unit) : NULL;
+    const struct registry_point *undone = NULL;
+
+    for (const struct registry_point *point = registry->points; point != NULL && member != NULL;
+         point = point->next)
+        if (point->set == member->set && point->outcome == POINT_UNDONE && point->was_opened &&
+            (undone == NULL || point->verdict_wall_ms >= undone->verdict_wall_ms))
+            undone = point;
+    if (undone == NULL)
+        return NULL;
+    NAME_MAP_FOREACH (const struct point_unit, entry, &undone->units) {
+        const struct registry_unit *changed =
+            entry->is_changed ? registry_unit(registry, name_map_name(entry)) : NULL;
+
+        if (changed != NULL && streq(registry_wanted_content(changed)->hash, entry->hash))
+            return undone;
+    }
+    return NULL;
+}
+
 /* A job comes first, because its failure also pauses the rollouts that need it. */
 const struct registry_unit *point_failed_unit(const struct registry *registry,
                                               const struct registry_point *point)

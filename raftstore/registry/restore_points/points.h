@@ -125,6 +125,9 @@ const struct registry_point *registry_holding_point(const struct registry *regis
 const struct registry_point *registry_crossed_point(const struct registry *registry,
                                                     const struct registry_unit *unit,
                                                     const struct registry_revision *to);
+/* The point to which a user has last returned the unit's application, while a unit still has its earlier
+ * file from that; NULL: there is none. */
+const struct registry_point *registry_undone_point(const struct registry *registry, const char *unit);
 /* Whether its release has failed, and a unit has not been healthy since. */
 bool point_is_way_out(const struct registry *registry, const struct registry_point *point);
 

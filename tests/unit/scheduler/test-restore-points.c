@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "raftstore/registry/restore_points/points.h"
 #include "tests/unit/scheduler/mirror-world.h"
@@ -353,6 +354,24 @@ static void a_later_return_needs_the_users_word(void **state)
     assert_true(move_has_kept_copy(registry_past_moves(w->registry)));
 }
 
+static void a_mirror_with_undone_data_is_not_taken(void **state)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2), NULL);
+    reach(POINT_KEPT);
+    pass(UPDATE_MS);
+    w->wall_ms = scheduler_wall_ms(w->scheduler);
+    user_returns(true);
+    reach(POINT_EXCHANGING);
+    lab.is_slow_to_start = true;
+    reach(POINT_RESTARTING);
+    assert_piece(failover_judge(w->scheduler, mirror(), NULL, true).why.text,
+                 "still has the data of release 2");
+    lab.is_slow_to_start = false;
+    pass(10 * UPDATE_MS);
+    assert_null(strstr(failover_judge(w->scheduler, mirror(), NULL, true).why.text, "still has the data"));
+}
+
 /* Its stored file is that of the failed release, which must not run on the data from before that. */
 static void a_return_unloads_what_its_release_has_started(void **state)
 {
@@ -379,6 +398,7 @@ int main(void)
         TEST(a_snapshot_has_each_phase),
         TEST(a_new_history_returns_only_by_a_users_word),
         TEST(a_later_return_needs_the_users_word),
+        TEST(a_mirror_with_undone_data_is_not_taken),
         TEST(a_return_unloads_what_its_release_has_started),
     };
 
