@@ -24,6 +24,8 @@ static const struct registry_content *next_content(const struct registry *regist
                    : NULL;
     if (instance->requirements->job.run_once && instance->desired == UNIT_STATE_LAUNCHED)
         return NULL;
+    if (entry->is_switched && entry->state == UNIT_STATE_INACTIVE) /* The return unloads it. */
+        return NULL;
     return earlier != instance->content || point_stops_units(point) ? earlier : NULL;
 }
 
