@@ -400,9 +400,11 @@ static void review_return_stopping(struct step *s)
     (void)point_prepare(s->scheduler, s->point, &(struct err){0});
     r = run_tasks(s, MOVE_TASK_CHECK_POINT, "checking the restore point", is_optional ? 1 : ATTEMPTS_MAX,
                   true);
-    if (r < 0 && find_absent_home(s) == NULL)
+    if (r < 0 && find_absent_home(s) == NULL) {
         give_up(s, s->run->doing.text);
-    else if (has_stopped(s) && r > 0)
+        return;
+    }
+    if (has_stopped(s) && r > 0)
         propose(s, POINT_EXCHANGING, "");
     else if (is_optional && (has_waited(s) || age_ms(s) >= STOPPING_MAX_MS))
         give_up(s, s->run->doing.text);

@@ -304,7 +304,6 @@ void points_roll_back(struct sim_host *at, bool with_state)
 static bool follow(const char *advice)
 {
     char word[64];
-    unsigned host;
 
     if (str_has_prefix(advice, "fleetctl rollback ")) {
         points_roll_back(sim_leader(), strstr(advice, "--with-state") != NULL);
@@ -312,8 +311,10 @@ static bool follow(const char *advice)
         points_post(sim_leader(), "rollouts", json_pack("{s:[s], s:s}", "units", word, "action", "resume"));
     } else if (sscanf(advice, "fleetctl move %63s", word) == 1 && str_has_suffix(advice, "--mirror")) {
         points_post(sim_leader(), "moves", json_pack("{s:s, s:b}", "unit", word, "mirror", true));
-    } else if (sscanf(advice, "fleetctl confirm-lost h%u", &host) == 1 && !sim.hosts[host].powered) {
-        deed_confirm_lost(&(struct sim_deed){.a = sim_leader()->index, .b = host});
+    } else if (sscanf(advice, "fleetctl confirm-lost h%63s", word) == 1 &&
+               !sim.hosts[strtoul(word, NULL, 10)].powered) {
+        deed_confirm_lost(
+            &(struct sim_deed){.a = sim_leader()->index, .b = (unsigned)strtoul(word, NULL, 10)});
     } else {
         return false;
     }

@@ -102,7 +102,7 @@ static int version_of(const char *name)
     const struct registry_unit *unit = registry_unit(w->registry, name);
 
     return unit != NULL && unit->desired == UNIT_STATE_LAUNCHED
-               ? atoi(strstr(unit->content->text, "VERSION=") + strlen("VERSION="))
+               ? (int)strtol(strstr(unit->content->text, "VERSION=") + strlen("VERSION="), NULL, 10)
                : 0;
 }
 
