@@ -55,7 +55,7 @@ KINDS = {
                                     "programs/stream/container.c")),
     # test_moves.py shows the sandbox of its rsync.
     "`fleet-move`": Kind("root", (*["fleetd/worker/move/query.c", "fleetd/worker/move/launcher.c"] * 2,
-                                  "transfer/jail.c", *["transfer/programs.c"] * 3)),
+                                  "transfer/jail.c", *["transfer/programs.c"] * 3, "transfer/trees/local_copy.c")),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),
