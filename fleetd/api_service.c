@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/agent/lease/stops.h"
+#include "fleetd/api/bundles.h"
 #include "fleetd/http/json.h"
 #include "fleetd/http/own_names.h"
 #include "fleetd/http/sockets.h"
@@ -26,6 +27,7 @@ struct api_service {
     struct http_server *http;
     struct listeners *listeners;
     struct router *router;
+    struct bundles bundles;
     struct stream_gateway gateway;
     struct own_names names;
     void (*closed)(void *data);
@@ -188,6 +190,23 @@ static void router_open_stream(struct http_request *request, const Fleet__ApiRep
     stream_gateway_open(api_service_gateway(data), request, grant);
 }
 
+/* ---- what bundles need of the router ---- */
+
+static void bundle_request(struct http_request *part, void *router)
+{
+    router_request(router, part);
+}
+
+static void bundle_gone(struct http_request *part, void *router)
+{
+    router_gone(router, part);
+}
+
+static bool bundle_has_leader(void *router)
+{
+    return router_has_leader(router);
+}
+
 /* ---- requests ---- */
 
 static int on_head(const struct http_request *request, struct err *err, void *data)
@@ -208,6 +227,9 @@ static void on_request(struct http_request *request, void *data)
     if (api_path_is_uploads(request->path) && router_member(service)) {
         if (router_admits(service->router, request, PKI_ROLE_OPERATOR))
             file_store_upload(service->parts->file_store, request);
+    } else if (api_path_is_bundle(request->path)) {
+        if (router_admits_bundle(service->router, request))
+            bundles_request(&service->bundles, request);
     } else if (!membership_request(service->parts->membership, request)) {
         router_request(service->router, request);
     }
@@ -220,6 +242,7 @@ static void on_gone(struct http_request *request, void *data)
     membership_client_gone(service->parts->membership, request);
     file_store_client_gone(service->parts->file_store, request);
     stream_gateway_client_gone(&service->gateway, request);
+    bundles_client_gone(&service->bundles, request);
     router_gone(service->router, request);
 }
 
@@ -289,9 +312,13 @@ int api_service_start(struct api_service *service, struct err *err)
         .status = router_status,
         .metrics = router_metrics,
     };
+    static const struct bundle_callbacks bundle_callbacks = {
+        .request = bundle_request, .gone = bundle_gone, .has_leader = bundle_has_leader};
 
     service->gateway.worker = service->parts->worker;
     service->router = router_new(service->parts->loop, &router_callbacks, service);
+    service->bundles = (struct bundles){
+        .loop = service->parts->loop, .callbacks = &bundle_callbacks, .data = service->router};
     service->http =
         http_server_new(service->parts->loop, "fleetd/" PACKAGE_VERSION, &http_callbacks, service);
     return start_listeners(service, err);

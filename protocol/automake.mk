@@ -4,6 +4,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/api_headers.h protocol/api_reasons.h \
 	protocol/backup_file.c protocol/backup_file.h \
 	protocol/base64.c protocol/base64.h \
+	protocol/bundle.h \
 	protocol/channel.c protocol/channel.h \
 	protocol/chunks.c protocol/chunks.h \
 	protocol/file_limits.h \

@@ -69,6 +69,51 @@ paths:
       responses:
         200: {description: "The state.", schema: {$ref: HostStatus}}
 
+  /fleet/v1/bundle:
+    post:
+      operationId: sendBundle
+      summary: Send several requests in one round trip
+      description: >-
+        The contacted host runs the requests one after the other, each with the caller's identity and the bundle's headers, and checks the
+        role for each. The first request always gets its response. The list of responses ends early after a status 429 or from 500 on, if
+        the host has no leader, at timeoutMs, or at 1 MiB. The first request without a response may have begun, so send changes alone.
+        Since 3.3.0 on the contacted host; the leader may be older.
+      x-role: viewer
+      x-scheduler: true
+      x-releaser: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [requests]
+          properties:
+            requests:
+              type: array
+              description: "1 to 1024 requests. Not init, join, uploads, pipe, bundle, or one that opens a stream."
+              items:
+                type: object
+                required: [method, path]
+                properties:
+                  method: {type: string, enum: [GET, POST, PUT, PATCH, DELETE]}
+                  path: {type: string, description: "With /fleet/v1/ and the query, escaped. At most 8192 bytes."}
+                  body: {type: string, description: "The text of the request's JSON."}
+            timeoutMs: {$ref: Count, description: "The time for all requests; the first one may take longer. Default: 5000. At most 120000."}
+      responses:
+        200:
+          description: The responses, in the order of the requests.
+          schema:
+            type: object
+            required: [responses]
+            properties:
+              responses:
+                type: array
+                items:
+                  type: object
+                  required: [status]
+                  properties:
+                    status: {$ref: Count}
+                    body: {type: string, description: "The text of the response's JSON."}
+
   /fleet/v1/targets:
     get:
       operationId: listTargets

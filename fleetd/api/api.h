@@ -104,6 +104,15 @@ bool api_request_changes(const Fleet__ApiRequest *request);
 /* Whether the path is /uploads, which the client's host serves itself (fleetd/filestore/uploads.h). */
 bool api_path_is_uploads(const char *path);
 
+/* The same for /bundle (bundles.h). */
+bool api_path_is_bundle(const char *path);
+
+/* Whether the request's success turns its connection into a stream. */
+bool api_route_opens_stream(const char *path, const char *method);
+
+/* Whether the router serves the request, and responds with JSON. */
+bool api_route_fits_bundle(const char *path, const char *method);
+
 /* The role that this caller needs for a request. It is PKI_ROLE_VIEWER if there is no such route. */
 enum pki_role api_role_needed(const char *path, const char *method, const struct access_caller *caller);
 

@@ -11,6 +11,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/applications/status.c \
 	fleetd/api/applications/summary.c fleetd/api/applications/summary.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
+	fleetd/api/bundles.c fleetd/api/bundles.h \
 	fleetd/api/credentials/certificates.c fleetd/api/credentials/certificates.h \
 	fleetd/api/credentials/change.c fleetd/api/credentials/change.h \
 	fleetd/api/credentials/change_check.c \

@@ -457,6 +457,11 @@ bool router_admits(struct router *router, struct http_request *request, enum pki
     return !refuse(router, request, needed, true);
 }
 
+bool router_admits_bundle(struct router *router, struct http_request *request)
+{
+    return !refuse(router, request, api_role_needed(request->path, request->method, request->caller), false);
+}
+
 void router_request(struct router *router, struct http_request *request)
 {
     const enum pki_role needed = api_role_needed(request->path, request->method, request->caller);
@@ -537,9 +542,7 @@ static void pass_on(struct router *router, struct http_request *request, const F
                       request->method, request->path);
 
         reply_error(request, 404, text);
-    } else if (reply->status == 200 && streq(request->method, "POST") &&
-               (str_has_suffix(request->path, "/streams") ||
-                str_has_suffix(request->path, "/viewer-streams"))) {
+    } else if (reply->status == 200 && api_route_opens_stream(request->path, request->method)) {
         router->callbacks.open_stream(request, reply, router->data);
     } else {
         http_reply(request, reply->status, reply->content_type[0] != '\0' ? reply->content_type : NULL,
@@ -578,6 +581,11 @@ void router_reply(struct router *router, const Fleet__ApiReply *reply)
     request = pending->request;
     pending_free(router, pending);
     pass_on(router, request, reply);
+}
+
+bool router_has_leader(const struct router *router)
+{
+    return router->alone_wall_ms == 0;
 }
 
 void router_connected(struct router *router)

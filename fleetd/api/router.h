@@ -56,14 +56,18 @@ struct router *router_new(uv_loop_t *loop, const struct router_callbacks *callba
  * and logs the refusal. */
 bool router_admits(struct router *router, struct http_request *request, enum pki_role needed);
 
+/* The same for a bundle, which has no answer of its own: each of its requests is checked again. */
+bool router_admits_bundle(struct router *router, struct http_request *request);
+
 /* For http_callbacks.on_head: checks the client's role before its body is read, and logs a refusal. */
 int router_head(struct router *router, const struct http_request *request, struct err *err);
 
 void router_request(struct router *router, struct http_request *request);
 void router_gone(struct router *router, struct http_request *request);
 void router_reply(struct router *router, const Fleet__ApiReply *reply);
-void router_connected(struct router *router);    /* The session is open: sends the waiting requests. */
-void router_disconnected(struct router *router); /* Requests without an answer wait again. */
+void router_connected(struct router *router);        /* The session is open: sends the waiting requests. */
+void router_disconnected(struct router *router);     /* Requests without an answer wait again. */
+bool router_has_leader(const struct router *router); /* The session is open. */
 
 /* Answers all requests with 503. 'done' is called when the router is freed. */
 void router_close(struct router *router, void (*done)(void *data), void *data);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "protocol/bundle.h"
 #include "protocol/move_task.h"
 #include "protocol/url_probe.h"
 
@@ -333,6 +334,30 @@ bool api_path_is_uploads(const char *path)
     return rest != NULL && streq(rest, "uploads");
 }
 
+bool api_path_is_bundle(const char *path)
+{
+    const char *rest = below_prefix(path);
+
+    return rest != NULL && streq(rest, BUNDLE_RESOURCE);
+}
+
+bool api_route_opens_stream(const char *path, const char *method)
+{
+    return streq(method, "POST") &&
+           (str_has_suffix(path, "/streams") || str_has_suffix(path, "/viewer-streams"));
+}
+
+bool api_route_fits_bundle(const char *path, const char *method)
+{
+    static const char *const beside_the_router[] = {BUNDLE_RESOURCE, "init", "join", "uploads"};
+    const char *rest = below_prefix(path);
+
+    /* A pipe carries bytes that are no text. */
+    if (rest == NULL || streq(rest, "pipe") || api_route_opens_stream(path, method))
+        return false;
+    return STR_INDEX(beside_the_router, rest) < 0;
+}
+
 enum api_grant api_route_grant(const char *path, const char *method_name)
 {
     const char *rest = below_prefix(path), *name;
@@ -362,6 +387,8 @@ enum pki_role api_role_needed(const char *path, const char *method_name, const s
         return PKI_ROLE_OPERATOR;
     if (caller->role == PKI_ROLE_RELEASER && rest != NULL && streq(rest, "status"))
         return PKI_ROLE_RELEASER; /* The router gives it only what a retry needs. */
+    if (api_path_is_bundle(path) && (caller->role == PKI_ROLE_RELEASER || caller->role == PKI_ROLE_SCHEDULER))
+        return caller->role; /* Each of its requests needs its own role. */
     if (method == NULL)
         return PKI_ROLE_VIEWER;
     if (caller->unit[0] != '\0' && api_route_grant(path, method_name) != GRANT_NONE)

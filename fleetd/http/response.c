@@ -128,15 +128,27 @@ void http_watch_start(struct exchange *p)
     p->watch = watch;
 }
 
-void http_reply(struct http_request *request, unsigned status, const char *content_type, const void *body,
-                size_t size)
+static int claim_response(struct exchange *p, size_t size, struct err *err)
 {
-    struct exchange *p = CONTAINER_OF(request, struct exchange, request);
+    if (size <= HTTP_SMALL_BODY_MAX || size <= p->response_claim.amount)
+        return 0;
+    return quota_take(&p->client->listener->server->quota, QUOTA_RESPONSE_BYTES, "", &p->client->who,
+                      size - p->response_claim.amount, &p->response_claim, err);
+}
+
+bool http_reserve_response(struct http_request *request, size_t size)
+{
+    assert(request->respond == NULL);
+    return claim_response(CONTAINER_OF(request, struct exchange, request), size, &(struct err){0}) >= 0;
+}
+
+static void reply_to_client(struct exchange *p, unsigned status, const char *content_type, const void *body,
+                            size_t size)
+{
     struct err err = {0};
 
     assert(p->state == REQUEST_HANDED);
-    if (size > HTTP_SMALL_BODY_MAX && quota_take(&p->client->listener->server->quota, QUOTA_RESPONSE_BYTES,
-                                                 "", &p->client->who, size, &p->response_claim, &err) < 0)
+    if (claim_response(p, size, &err) < 0)
         http_set_error(p, MHD_HTTP_TOO_MANY_REQUESTS, err.text);
     else
         http_set_response(p, status, content_type, body, size);
@@ -144,6 +156,15 @@ void http_reply(struct http_request *request, unsigned status, const char *conte
         return; /* http_on_access() sends the response. */
     watch_stop(p);
     resume(p);
+}
+
+void http_reply(struct http_request *request, unsigned status, const char *content_type, const void *body,
+                size_t size)
+{
+    if (request->respond != NULL)
+        request->respond(request, status, body, size);
+    else
+        reply_to_client(CONTAINER_OF(request, struct exchange, request), status, content_type, body, size);
 }
 
 /* libmicrohttpd shuts a socket down before it closes it. So it gets another one under the same number. */

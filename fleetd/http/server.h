@@ -58,6 +58,8 @@ struct http_request {
     const struct access_caller *caller;
     void *owner;           /* For the handler; NULL at first. */
     bool no_server_header; /* Set by the handler: respond without the header "Server". */
+    /* Only for a request that a handler has made of a part of its own: http_reply() calls this instead. */
+    void (*respond)(struct http_request *request, unsigned status, const void *body, size_t size);
 };
 
 struct http_callbacks {
@@ -104,6 +106,10 @@ void http_server_remove(struct http_server *server, int fd);
 /* Sends the response and ends the request. 'body' is copied. 'content_type' NULL: no such header. */
 void http_reply(struct http_request *request, unsigned status, const char *content_type, const void *body,
                 size_t size);
+
+/* Charges the client for the first 'size' bytes of a response that is still being collected. Returns false if
+ * they exceed its budget. */
+bool http_reserve_response(struct http_request *request, size_t size);
 
 /* Responds with status 101, ends the request, and returns its connection, which the caller then owns. Not to
  * be called inside on_request(). After a negative errno the request is still open. */

@@ -65,6 +65,7 @@ api GET /fleet/v1/applications/$id && api GET /fleet/v1/survival/$id
 api GET /fleet/v1/application-status/$id?probe=yes
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
 for path in metrics metrics/units healthz readyz; do api GET /$path; done
+api POST /fleet/v1/bundle '{"requests": [{"method": "GET", "path": "/fleet/v1/level"}], "timeoutMs": 1000}'
 api GET /fleet/v1/openapi.json | cmp - openapi.json
 api PATCH /fleet/v1/machines '[{"op": "add", "path": "/'$(cat /etc/machine-id)'/metadata/rack", "value": "b7"}]'
 fleetctl run --wait --machine=node1 -p MayClaim=slot sh /root/claim

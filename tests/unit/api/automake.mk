@@ -4,6 +4,7 @@ API_TESTS = \
 	tests/unit/api/test-api \
 	tests/unit/api/test-applications \
 	tests/unit/api/test-apply \
+	tests/unit/api/test-bundles \
 	tests/unit/api/test-checks \
 	tests/unit/api/test-cluster \
 	tests/unit/api/test-credentials \

@@ -14,8 +14,9 @@
 
 /* The contacted host serves these without the route table. */
 static const char *const beside_the_table[][2] = {
-    {"POST", V1 "/init"}, {"POST", V1 "/join"},      {"POST", V1 "/uploads"}, {"GET", V1 "/status"},
-    {"GET", "/metrics"},  {"GET", "/metrics/units"}, {"GET", "/healthz"},     {"GET", "/readyz"},
+    {"POST", V1 "/init"},  {"POST", V1 "/join"}, {"POST", V1 "/uploads"},
+    {"GET", V1 "/status"}, {"GET", "/metrics"},  {"GET", "/metrics/units"},
+    {"GET", "/healthz"},   {"GET", "/readyz"},   {"POST", V1 "/bundle"},
 };
 
 static char *path_of(const struct api_route *route)
