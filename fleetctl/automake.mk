@@ -184,6 +184,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/client/api.c fleetctl/client/api.h \
 	fleetctl/client/certificates.c fleetctl/client/certificates.h \
 	fleetctl/client/endpoint.c fleetctl/client/endpoint.h \
+	fleetctl/client/expected.c fleetctl/client/expected.h \
 	fleetctl/client/old_texts.c fleetctl/client/old_texts.h \
 	fleetctl/client/relay.c fleetctl/client/relay.h \
 	fleetctl/client/remembered.c fleetctl/client/remembered.h \

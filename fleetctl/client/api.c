@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
@@ -22,6 +23,7 @@
 #include "base/times.h"
 #include "fleetctl/client/certificates.h"
 #include "fleetctl/client/endpoint.h"
+#include "fleetctl/client/expected.h"
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/client/routes.h"
 #include "fleetctl/client/tunnel.h"
@@ -29,6 +31,7 @@
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
+#include "protocol/bundle.h"
 #include "protocol/pipe.h"
 
 #define API_PREFIX "fleet/v1/"
@@ -50,7 +53,11 @@ struct call {
     char key[2 * KEY_SIZE + 1]; /* By it fleetd recognises a repeated change; "": there is none. */
     json_int_t since;           /* The registry's version before the first attempt. */
     bool is_retry;              /* An earlier attempt may have been applied. */
+    bool tries_route;           /* The host may belong to another cluster. */
+    bool peeks;                 /* The response stays for another call. */
 };
+
+enum bundles { BUNDLES_UNTRIED, BUNDLES_WORK, BUNDLES_ABSENT };
 
 struct ctl_api {
     CURL *easy;
@@ -75,6 +82,9 @@ struct ctl_api {
     long status;           /* Of the last response; 0: there was none. */
     char *reason, *detail; /* Of the last call's error; NULL: it had none. */
     char error[CURL_ERROR_SIZE];
+    enum bundles bundles; /* On the present route. */
+    struct expected expected;
+    char *last_path; /* Of the previous call: the same one again is a poll. */
 };
 
 /* ---- set-up ---- */
@@ -124,6 +134,7 @@ static int use_route(struct ctl_api *api, size_t index, struct err *err)
     api->route = index;
     api->endpoint = route->endpoint;
     api->logged_in = api->answered = false;
+    api->bundles = tunnel == NULL && route->endpoint.socket != NULL ? BUNDLES_ABSENT : BUNDLES_UNTRIED;
     return 0;
 }
 
@@ -161,6 +172,8 @@ void ctl_api_free(struct ctl_api *api)
     }
     free(api->reason);
     free(api->detail);
+    free(api->last_path);
+    expected_done(&api->expected);
     tunnel_free(api->tunnel);
     certificates_done(&api->certificates);
     strbuf_done(&api->reply);
@@ -195,6 +208,16 @@ void ctl_api_set_waiter(struct ctl_api *api, ctl_api_waiter *waiter, void *data)
 
 /* ---- errors ---- */
 
+/* A query that belongs to a change or a reading of journals, which a lost response must not end. It is
+ * repeated like a change, but needs no key. */
+static bool is_persistent_query(const char *method, const char *path, const json_t *body)
+{
+    if (streq(method, "PUT"))
+        return json_object_get(body, "trialValue") != NULL;
+    return streq(method, "POST") && (streq(path, "missing-files") || streq(path, "urls") ||
+                                     str_has_prefix(path, "urls/") || str_has_prefix(path, "journals?"));
+}
+
 static bool is_write(const char *method, const char *path, const json_t *body)
 {
     /* They read, although they have a body. */
@@ -202,7 +225,9 @@ static bool is_write(const char *method, const char *path, const json_t *body)
                                         "pipe", "file-store", "uploads",       "properties",
                                         "plan", "streams",    "viewer-streams"};
 
-    return STR_INDEX(reads, path) < 0 && !streq(method, "GET") && !ctl_api_flag(body, "dryRun");
+    if (streq(method, "GET") || ctl_api_flag(body, "dryRun"))
+        return false;
+    return STR_INDEX(reads, path) < 0 && !is_persistent_query(method, path, body);
 }
 
 /* Explains which group may use the socket. systemd-sysusers creates it, but may not have run since fleet
@@ -476,6 +501,16 @@ static void set_headers(struct ctl_api *api, const struct call *call)
         add_header(api, xasprintf(API_HEADER_RETRY ": %" JSON_INTEGER_FORMAT, call->since));
 }
 
+static void forget_response(struct ctl_api *api)
+{
+    api->error[0] = '\0';
+    api->reply_too_large = false;
+    api->status = 0;
+    free(TAKE_PTR(api->reason));
+    free(TAKE_PTR(api->detail));
+    strbuf_done(&api->reply);
+}
+
 static void set_request(struct ctl_api *api, const struct call *call, const char *url,
                         const struct strbuf *body, uint64_t timeout_ms)
 {
@@ -503,12 +538,7 @@ static void set_request(struct ctl_api *api, const struct call *call, const char
         curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_body);
         curl_easy_setopt(easy, CURLOPT_READDATA, api);
     }
-    api->error[0] = '\0';
-    api->reply_too_large = false;
-    api->status = 0;
-    free(TAKE_PTR(api->reason));
-    free(TAKE_PTR(api->detail));
-    strbuf_done(&api->reply);
+    forget_response(api);
 }
 
 static int call_waiter(struct ctl_api *api, struct err *err)
@@ -591,14 +621,8 @@ static int take_reply(struct ctl_api *api, const struct call *call, json_t **ret
         call->bytes != NULL && api->reply.size > 0 ? memchr(api->reply.text, '\n', api->reply.size) : NULL;
     const size_t json_size = newline != NULL ? (size_t)(newline + 1 - api->reply.text) : api->reply.size;
     _cleanup_(json_decrefp) json_t *reply = NULL;
-    long status = 0;
-    curl_off_t took_us = 0;
+    const long status = api->status;
 
-    curl_easy_getinfo(api->easy, CURLINFO_RESPONSE_CODE, &status);
-    api->status = status;
-    curl_easy_getinfo(api->easy, CURLINFO_TOTAL_TIME_T, &took_us);
-    log_debug("%s /" API_PREFIX "%s: %ld, %zu bytes, %lld ms", method, path, status, api->reply.size,
-              (long long)took_us / 1000);
     if (api->reply.size > 0)
         reply = json_loadb(api->reply.text, json_size, 0, NULL);
     if (status < 200 || status > 299)
@@ -643,28 +667,143 @@ static void write_body(const struct call *call, struct strbuf *body)
     strbuf_add_bytes(body, call->bytes->data, call->bytes->size);
 }
 
-static int call_once(struct ctl_api *api, const struct call *call, json_t **ret, struct err *err)
+/* One round trip, with the time and the errors of 'call'. 'sent' is that call, or its bundle. The response is
+ * in api->status and api->reply. */
+static int round_trip(struct ctl_api *api, const struct call *call, const struct call *sent, struct err *err)
 {
-    _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, call->path);
+    _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, sent->path);
     _cleanup_(strbuf_done) struct strbuf body = {0};
     const uint64_t login_ms = api->tunnel != NULL && !api->logged_in ? LOGIN_MS : 0;
     const uint64_t timeout_ms = api->options->request_timeout_ms + call->extra_ms + login_ms;
     CURLcode code;
     int r;
 
-    write_body(call, &body);
-    set_request(api, call, url, &body, timeout_ms);
+    write_body(sent, &body);
+    set_request(api, sent, url, &body, timeout_ms);
     r = perform(api, &code, err);
     curl_multi_remove_handle(api->multi, api->easy);
     if (r == 0 && code != CURLE_OK) {
         r = transport_error(api, code, call->method, call->path, call->body, timeout_ms, err);
         renew_handle(api);
         api->is_chosen = false;
+        expected_outdate(&api->expected);
+        if (api->bundles == BUNDLES_WORK)
+            api->bundles = BUNDLES_UNTRIED;
     }
-    if (r == 0) {
-        api->logged_in = api->answered = true;
+    if (r < 0)
+        return r;
+    api->logged_in = api->answered = true;
+    curl_easy_getinfo(api->easy, CURLINFO_RESPONSE_CODE, &api->status);
+    return 0;
+}
+
+static void log_round_trip(struct ctl_api *api, const struct call *call, size_t further_count)
+{
+    _cleanup_(freep) char *further = xasprintf(", with %zu further responses", further_count);
+    curl_off_t took_us = 0;
+
+    curl_easy_getinfo(api->easy, CURLINFO_TOTAL_TIME_T, &took_us);
+    log_debug("%s /" API_PREFIX "%s: %ld, %zu bytes, %lld ms%s", call->method, call->path, api->status,
+              api->reply.size, (long long)took_us / 1000, further_count > 0 ? further : "");
+}
+
+/* ---- bundles ---- */
+
+/* Sends the call and the expected requests. Returns 1 with the call's response, or 0 if it must go alone. */
+static int send_bundle(struct ctl_api *api, const struct call *call, const struct expected_request *request,
+                       struct err *err)
+{
+    /* The further requests must not use up the call's own time. */
+    const uint64_t share_ms = api->options->request_timeout_ms / 2 ?: BUNDLE_MS_DEFAULT;
+    const uint64_t timeout_ms = MIN(call->extra_ms + share_ms, BUNDLE_MS_MAX);
+    json_t *requests = expected_bundle(&api->expected, request, call->tries_route, now_ms());
+    _cleanup_(json_decrefp) json_t *body = NULL, *reply = NULL;
+    struct call bundle = {.method = "POST", .path = BUNDLE_RESOURCE};
+    const json_t *responses, *first;
+    int r;
+
+    if (requests == NULL)
+        return 0;
+    bundle.body = body = json_pack("{s:o, s:I}", "requests", requests, "timeoutMs", (json_int_t)timeout_ms);
+    r = round_trip(api, call, &bundle, err);
+    if (r < 0)
+        return r;
+    reply = api->status == 200 ? json_loadb(api->reply.text ?: "", api->reply.size, 0, NULL) : NULL;
+    responses = json_object_get(reply, "responses");
+    first = json_array_get(responses, 0);
+    if (ctl_api_count(first, "status") == 0) {
+        log_round_trip(api, &bundle, 0);
+        api->bundles = BUNDLES_ABSENT;
+        return 0;
+    }
+    api->bundles = BUNDLES_WORK;
+    expected_receive(&api->expected, responses, now_ms());
+    forget_response(api);
+    api->status = (long)ctl_api_count(first, "status");
+    strbuf_add(&api->reply, ctl_api_text(first, "body"));
+    log_round_trip(api, call, json_array_size(responses) - 1);
+    return 1;
+}
+
+static int send_alone(struct ctl_api *api, const struct call *call, struct err *err)
+{
+    const int r = round_trip(api, call, call, err);
+
+    if (r == 0)
+        log_round_trip(api, call, 0);
+    return r;
+}
+
+/* The caller owns the text. */
+static char *print_body(const json_t *body)
+{
+    return (body != NULL ? json_dumps(body, JSON_COMPACT) : NULL) ?: xstrdup("");
+}
+
+/* Gets the response of a call that changes nothing: from an earlier bundle, in a new one, or alone. */
+static int get_response(struct ctl_api *api, const struct call *call, bool is_poll, struct err *err)
+{
+    _cleanup_(freep) char *body = print_body(call->body);
+    const struct expected_request request = {call->method, call->path, body};
+    int r;
+
+    forget_response(api);
+    if (!call->tries_route)
+        api->status = expected_take(&api->expected, &request, call->peeks, now_ms(), &api->reply);
+    if (api->status != 0) {
+        log_debug("read ahead: %s /" API_PREFIX "%s: %ld, %zu bytes", call->method, call->path, api->status,
+                  api->reply.size);
+        return 0;
+    }
+    if (is_poll || call->extra_ms > 0)
+        expected_outdate(&api->expected);
+    r = send_bundle(api, call, &request, err);
+    if (r == 0)
+        r = send_alone(api, call, err);
+    if (r < 0)
+        return r;
+    expected_settle(&api->expected, &request, call->peeks, (unsigned)api->status, api->reply.text ?: "",
+                    now_ms());
+    return 0;
+}
+
+static int call_once(struct ctl_api *api, const struct call *call, json_t **ret, struct err *err)
+{
+    const bool is_poll = !call->peeks && streq(call->path, api->last_path ?: "");
+    int r;
+
+    free(api->last_path);
+    api->last_path = call->peeks ? NULL : xstrdup(call->path);
+    if (call->bytes != NULL || is_write(call->method, call->path, call->body)) {
+        expected_drop(&api->expected);
+        r = send_alone(api, call, err);
+    } else if (api->bundles == BUNDLES_ABSENT || api->expected.count == 0) {
+        r = send_alone(api, call, err);
+    } else {
+        r = get_response(api, call, is_poll, err);
+    }
+    if (r == 0)
         r = take_reply(api, call, ret, err);
-    }
     strbuf_done(&api->reply);
     return r;
 }
@@ -711,11 +850,16 @@ static int try_route(struct ctl_api *api, size_t index, struct err *err)
     }
     if (r < 0)
         return r;
-    r = call_patiently(api, &(struct call){.method = "GET", .path = "status"}, &status, err);
+    r = call_patiently(api, &(struct call){.method = "GET", .path = "status", .tries_route = true}, &status,
+                       err);
     if ((r == -ENOENT || r == -EINVAL) && api->status != 0 && api->routes.cluster_id == NULL)
         return 1; /* The first fleet has no such path, and a refusal is the next request's to report. */
     if (r == 0)
         r = api_routes_check_member(&api->routes, api->endpoint.where, status, err);
+    if (r < 0)
+        expected_distrust(&api->expected);
+    if (r < 0 && api->bundles == BUNDLES_WORK)
+        api->bundles = BUNDLES_UNTRIED;
     return r < 0 ? r : !json_is_false(json_object_get(status, "session"));
 }
 
@@ -790,7 +934,7 @@ static int repeat(struct ctl_api *api, struct call *call, int unknown, json_t **
 {
     struct retry retry = {.limit_ms = api->options->request_timeout_ms, .pause_ms = RETRY_PAUSE_MS};
 
-    call->is_retry = true;
+    call->is_retry = call->key[0] != '\0';
     while (retry_wait(&retry, unknown) == 0) {
         struct err why = {0};
         json_int_t version;
@@ -809,12 +953,27 @@ static int repeat(struct ctl_api *api, struct call *call, int unknown, json_t **
     return unknown;
 }
 
+static bool may_ask_for_keys(const struct ctl_api *api)
+{
+    return api->endpoint.socket == NULL || !streq(api->endpoint.socket, UNITS_SOCKET);
+}
+
+/* A fleetd that has never responded is reported at once. */
+static int call_persistently(struct ctl_api *api, struct call *call, json_t **ret, struct err *err)
+{
+    struct err why = {0};
+    int r = call_patiently(api, call, ret, &why);
+
+    if (ctl_api_is_unanswered(r) && api->answered && may_ask_for_keys(api))
+        r = repeat(api, call, r, ret, &why);
+    return r < 0 && r != -EINTR ? err_set(err, r, "%s", err_text(&why, r)) : r;
+}
+
 static int call_change(struct ctl_api *api, struct call *call, json_t **ret, struct err *err)
 {
     uint8_t key[KEY_SIZE];
     struct err why = {0};
-    const bool may_ask = api->endpoint.socket == NULL || !streq(api->endpoint.socket, UNITS_SOCKET);
-    int r = may_ask ? ask_for_keys(api, &call->since, err) : 0;
+    int r = may_ask_for_keys(api) ? ask_for_keys(api, &call->since, err) : 0;
 
     if (r <= 0)
         return r < 0 ? r : call_patiently(api, call, ret, err);
@@ -835,6 +994,8 @@ int ctl_api_call(struct ctl_api *api, const char *method, const char *path, cons
 
     if (r < 0)
         return r;
+    if (is_persistent_query(method, path, body))
+        return call_persistently(api, &call, ret, err);
     return is_recorded(&call) ? call_change(api, &call, ret, err) : call_patiently(api, &call, ret, err);
 }
 
@@ -845,6 +1006,51 @@ int ctl_api_exchange(struct ctl_api *api, const char *path, const json_t *body,
         .method = "POST", .path = path, .body = body, .bytes = bytes, .extra_ms = extra_ms};
 
     return choose_route(api, err) ?: call_patiently(api, &call, ret, err);
+}
+
+/* ---- reading ahead ---- */
+
+bool ctl_api_reads_ahead(const struct ctl_api *api)
+{
+    return api != NULL && api->bundles != BUNDLES_ABSENT;
+}
+
+void ctl_api_expect(struct ctl_api *api, const char *method, const char *path, const json_t *body)
+{
+    _cleanup_(freep) char *text = ctl_api_reads_ahead(api) ? print_body(body) : NULL;
+
+    assert(!is_write(method, path, body));
+    if (text != NULL)
+        expected_add(&api->expected, &(struct expected_request){method, path, text}, false);
+}
+
+void ctl_api_expect_get(struct ctl_api *api, const char *resource, const char *name)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("%s/%s", resource, escaped);
+
+    ctl_api_expect(api, "GET", path, NULL);
+}
+
+void ctl_api_expect_lasting(struct ctl_api *api, const char *path)
+{
+    if (ctl_api_reads_ahead(api))
+        expected_add(&api->expected, &(struct expected_request){"GET", path, ""}, true);
+}
+
+void ctl_api_expect_change(struct ctl_api *api)
+{
+    ctl_api_expect(api, "GET", "status", NULL);
+}
+
+json_t *ctl_api_peek(struct ctl_api *api, const char *path)
+{
+    json_t *reply = NULL;
+
+    if (api->bundles == BUNDLES_WORK &&
+        expected_has(&api->expected, &(struct expected_request){"GET", path, ""}))
+        call_once(api, &(struct call){.method = "GET", .path = path, .peeks = true}, &reply,
+                  &(struct err){0});
+    return reply;
 }
 
 /* ---- streams ---- */

@@ -57,6 +57,33 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd);
 int ctl_api_call(struct ctl_api *api, const char *method, const char *path, const json_t *body,
                  uint64_t extra_ms, json_t **ret, struct err *err);
 
+/* ---- Reading ahead (docs/design/round-trips.md) ----
+ *
+ * Says that the command is likely to make this call soon. The call must change nothing. Nothing is sent now:
+ * the request travels in one bundle with the next call that changes nothing, and runs after it. Its own call
+ * then needs no round trip. So a caller's logic and errors are the same with and without this function.
+ *
+ * Such a response serves one call. It is not used after a change, after the command has waited or polled, or
+ * when it is some seconds old. 'api' may be NULL. */
+void ctl_api_expect(struct ctl_api *api, const char *method, const char *path, const json_t *body);
+
+/* The same for ctl_api_get(). */
+void ctl_api_expect_get(struct ctl_api *api, const char *resource, const char *name);
+
+/* The same for a GET whose response holds for the rest of the command, and so serves every call. */
+void ctl_api_expect_lasting(struct ctl_api *api, const char *path);
+
+/* The same for the request that precedes each change. */
+void ctl_api_expect_change(struct ctl_api *api);
+
+/* Returns the response to an expected GET, and leaves it for its call. NULL: it is an error, or bundles have
+ * not worked yet. The caller owns it. */
+json_t *ctl_api_peek(struct ctl_api *api, const char *path);
+
+/* False if these functions do nothing: on the local socket, where a round trip costs less than a wrong guess,
+ * and with a fleetd that has no bundles. */
+bool ctl_api_reads_ahead(const struct ctl_api *api);
+
 /* The bytes that follow the line of JSON in a request, and in its response. */
 struct ctl_api_bytes {
     const char *data;

@@ -4,6 +4,7 @@ FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-args \
 	tests/unit/fleetctl/test-check-host \
 	tests/unit/fleetctl/test-compose-guards \
+	tests/unit/fleetctl/test-expected \
 	tests/unit/fleetctl/test-output \
 	tests/unit/fleetctl/test-outside \
 	tests/unit/fleetctl/test-rows \
