@@ -42,16 +42,21 @@ static enum repository_match match_repository(const json_t *application, const c
 }
 
 /* Appends the applications of the directory 'path' in the repository with these marks. If 'marks' is NULL,
- * appends all whose directory ends like 'path'. */
-static int find(struct ctl *ctl, const char *path, const char *marks, enum application_use use, json_t *found,
-                struct err *err)
+ * appends all whose directory ends like 'path'. 'lists' keeps the responses, by their requests. */
+static int find(struct ctl *ctl, const char *path, const char *marks, enum application_use use, json_t *lists,
+                json_t *found, struct err *err)
 {
     _cleanup_(freep) char *wanted = normalize(path), *name = ctl_api_escape(strrchr(wanted, '/') + 1),
                           *resource = xasprintf("applications?name=%s%s", name,
                                                 use == APPLICATION_READ ? "&units=yes" : "");
-    _cleanup_(json_decrefp) json_t *all = NULL;
-    const int r = ctl_read_all(ctl, resource, "applications", true, &all, err);
+    json_t *all = json_object_get(lists, resource);
+    int r = 0;
 
+    if (all == NULL) {
+        ctl_api_expect(ctl->api, "GET", resource, NULL); /* It travels with the choice of a route. */
+        r = ctl_read_all(ctl, resource, "applications", true, &all, err);
+        json_object_set_new(lists, resource, all);
+    }
     JSON_FOREACH (application, all) {
         const char *directory = ctl_api_text(application, "directory");
         _cleanup_(freep) char *stored = normalize(directory);
@@ -160,12 +165,12 @@ static int resolve(struct ctl *ctl, const char *arg, enum application_use use)
                           *local = real != NULL ? checkout_directory_name(real) : NULL,
                           *marks = real != NULL ? checkout_marks(real) : NULL;
     _cleanup_(freep) char *id = NULL, *path = NULL;
-    _cleanup_(json_decrefp) json_t *found = json_array(), *application = NULL;
+    _cleanup_(json_decrefp) json_t *lists = json_object(), *found = json_array(), *application = NULL;
     struct err err = {0};
-    int r = local != NULL ? find(ctl, local, marks, use, found, &err) : 0;
+    int r = local != NULL ? find(ctl, local, marks, use, lists, found, &err) : 0;
 
     if (r == 0 && json_array_size(found) == 0)
-        r = find(ctl, arg, NULL, use, found, &err);
+        r = find(ctl, arg, NULL, use, lists, found, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving application %s", arg);
     if (json_array_size(found) != 1)

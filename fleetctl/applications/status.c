@@ -16,7 +16,10 @@ json_t *application_status_read(struct ctl *ctl, const json_t *application)
                           *path = xasprintf("application-status/%s?probe=yes", id);
     json_t *status = NULL;
 
-    if (ctl->stale || ctl_api_call(ctl->api, "GET", path, NULL, PROBES_MS, &status, NULL) < 0)
+    if (ctl->stale)
+        return NULL;
+    ctl_api_expect_get(ctl->api, "survival", ctl_api_text(application, "id"));
+    if (ctl_api_call(ctl->api, "GET", path, NULL, PROBES_MS, &status, NULL) < 0)
         return NULL;
     if (!streq(ctl_api_text(status, "site"), "down"))
         json_object_set_new(status, "survival", survival_ask(ctl, ctl_api_text(application, "id")));

@@ -416,12 +416,25 @@ static void print_as_json(const struct ctl *ctl, const struct overview *o)
     listing_print_json(ctl, json);
 }
 
+static void expect_lists(struct ctl *ctl)
+{
+    static const char *const always[] = {"problems", "machines?lost=yes", "units", "state", "members"};
+    static const char *const in_text[] = {"applications", "rollouts", "mirrors", "notices"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(always); i++)
+        ctl_api_expect(ctl->api, "GET", always[i], NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(in_text) && ctl->options.output == OUTPUT_TEXT; i++)
+        ctl_api_expect(ctl->api, "GET", in_text[i], NULL);
+}
+
 int overview_print(struct ctl *ctl)
 {
     _cleanup_(overview_done) struct overview o = {0};
     struct err err = {0};
-    int r = overview_read_problems(ctl, &o, &err);
+    int r;
 
+    expect_lists(ctl);
+    r = overview_read_problems(ctl, &o, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving the cluster status");
     /* If the lists cannot be read, as on a host without a copy of the data, the problems say why. */
