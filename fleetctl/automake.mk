@@ -39,6 +39,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/compose/private_values.c fleetctl/compose/private_values.h \
 	fleetctl/compose/programs.c fleetctl/compose/programs.h \
 	fleetctl/compose/reach.c fleetctl/compose/reach.h \
+	fleetctl/compose/read_ahead.c fleetctl/compose/read_ahead.h \
 	fleetctl/compose/removals.c fleetctl/compose/removals.h \
 	fleetctl/compose/source.c fleetctl/compose/source.h \
 	fleetctl/compose/state.c fleetctl/compose/state.h \

@@ -390,14 +390,35 @@ static void probe_for_older_leader(const struct apply_files *files, struct ctl *
         url_probe_before_change(ctl, ctl_api_text(unit, "name"));
 }
 
-static void probe_present_urls(const struct apply_files *files, struct ctl *ctl, const json_t *pruned)
+static struct strlist list_touched(const struct apply_files *files, const json_t *pruned)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
+    struct strlist names = {0};
 
     for (size_t i = 0; i < files->count; i++)
         strlist_add(&names, files->items[i].name);
     JSON_FOREACH (unit, pruned)
         strlist_add(&names, ctl_api_text(unit, "name"));
+    return names;
+}
+
+/* These requests travel with the dry run. Only its response names the units that --prune destroys. */
+static void expect_checks(const struct apply_files *files, const struct files_to_send *sent, bool dry_run)
+{
+    _cleanup_(strlist_done) struct strlist names = list_touched(files, NULL);
+
+    files_expect_upload(sent);
+    if (dry_run)
+        return;
+    if (!sent->ctl->options.prune)
+        url_probe_expect_before(sent->ctl, &names);
+    ctl_api_expect_change(sent->ctl->api);
+}
+
+static void probe_present_urls(const struct apply_files *files, struct ctl *ctl, const json_t *pruned)
+{
+    _cleanup_(strlist_done) struct strlist names = list_touched(files, pruned);
+
+    ctl_api_expect_change(ctl->api);
     if (!url_probe_before(ctl, &names))
         probe_for_older_leader(files, ctl, pruned);
 }
@@ -416,6 +437,7 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
         units[i] = files->items[i].local;
         strlist_take(&places, request->source->type->locate(request->source, units[i]->path, units[i], 0));
     }
+    expect_checks(files, &sent, dry_run);
     /* Only the cluster knows whether a stored unit provides a need. */
     if (r == 0 && !dry_run)
         r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count), tried,

@@ -81,6 +81,8 @@ int cluster_units_init_named(struct cluster_units *s, struct ctl *ctl, const str
 
     for (size_t next = 0; !are_few && next < names->count && !s->listed && r == 0;)
         r = read_named(s, names, &next, err);
+    for (size_t i = 0; i < names->count && are_few && !s->listed && r == 0; i++)
+        ctl_api_expect_get(ctl->api, "units", names->items[i]);
     return r;
 }
 

@@ -48,11 +48,8 @@ static bool is_own(struct compose *c, const json_t *application)
 /* The caller owns the array of names. */
 static json_t *read_units(struct compose *c, const json_t *application)
 {
-    struct project *p = &c->project;
-    _cleanup_(json_decrefp) json_t *parts = compose_get(
-        c,
-        project_text(p, "applications/%s", project_keep(p, ctl_api_escape(ctl_api_text(application, "id")))),
-        NULL);
+    _cleanup_(json_decrefp) json_t *parts =
+        compose_get(c, compose_path(c, "applications/", ctl_api_text(application, "id"), ""), NULL);
 
     return json_incref(json_object_get(parts, "units"));
 }

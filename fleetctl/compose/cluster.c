@@ -35,9 +35,17 @@ static int read_file(struct ctl *ctl, const struct unit_file *unit, const char *
     return r < 0 && ctl_api_status(ctl->api) == 403 ? -EACCES : r;
 }
 
+/* The caller owns it. */
+static char *credential_path(const char *name)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name);
+
+    return xasprintf("credentials/%s", escaped);
+}
+
 int compose_cluster_put_credential(struct ctl *ctl, const char *name, const json_t *body, struct err *err)
 {
-    _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("credentials/%s", escaped);
+    _cleanup_(freep) char *path = credential_path(name);
     int r = ctl_api_check_private(ctl->api, err);
 
     if (r == 0)
@@ -45,9 +53,24 @@ int compose_cluster_put_credential(struct ctl *ctl, const char *name, const json
     return r < 0 ? err_prefix(err, r, "credential %s", name) : 0;
 }
 
+static json_t *new_trial(const char *value)
+{
+    return json_pack("{s:s, s:b}", "trialValue", value, "onlyNew", true);
+}
+
+void compose_cluster_expect_value(struct ctl *ctl, const char *credential, const char *value)
+{
+    _cleanup_(freep) char *path = credential_path(credential);
+    _cleanup_(json_decrefp) json_t *body = new_trial(value);
+
+    if (body != NULL && ctl_api_reads_ahead(ctl->api) &&
+        ctl_api_check_private(ctl->api, &(struct err){0}) == 0)
+        ctl_api_expect(ctl->api, "PUT", path, body);
+}
+
 static int has_value(struct ctl *ctl, const char *credential, const char *value, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:b}", "trialValue", value, "onlyNew", true);
+    _cleanup_(json_decrefp) json_t *body = new_trial(value);
     struct err why = {0};
     const int r = compose_cluster_put_credential(ctl, credential, body, &why);
 

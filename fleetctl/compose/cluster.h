@@ -27,3 +27,6 @@ extern const struct compose_cluster compose_cluster_api;
 
 /* Sends PUT /credentials/NAME, if the connection is private. */
 int compose_cluster_put_credential(struct ctl *ctl, const char *name, const json_t *body, struct err *err);
+
+/* ctl_api_expect() for has_value(), if the connection is private. */
+void compose_cluster_expect_value(struct ctl *ctl, const char *credential, const char *value);

@@ -129,6 +129,17 @@ static void compare(struct compose *c, struct edit_secret *secret, const char *c
         name_set_add(&secret->equal, credential);
 }
 
+void compose_credentials_expect(struct compose *c)
+{
+    NAME_MAP_FOREACH (struct edit_secret, secret, &c->edit.secrets) {
+        const char *name = name_map_name(secret);
+
+        if (secret->is_stored && secret->gap == NULL && ctl_api_reads_ahead(c->ctl->api))
+            compose_cluster_expect_value(c->ctl, name,
+                                         read_value(c, name_map_get(&c->project.credentials, name)));
+    }
+}
+
 /* Whether the target of 'secret' has the same credential in 'others', a secrets_list(). */
 static bool is_among(const struct variable *secret, const struct name_map *others)
 {

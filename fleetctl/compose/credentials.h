@@ -12,6 +12,9 @@ void compose_credentials_find(struct compose *c);
  */
 void compose_credentials_compare(struct compose *c);
 
+/* ctl_api_expect() for that comparison. */
+void compose_credentials_expect(struct compose *c);
+
 /* A copy of a request's units for a dry run, which would be refused for the credentials that are yet to be
  * stored. */
 json_t *compose_credentials_omit(struct compose *c, const json_t *units);

@@ -20,6 +20,7 @@
 #include "fleetctl/compose/notation.h"
 #include "fleetctl/compose/notes.h"
 #include "fleetctl/compose/places.h"
+#include "fleetctl/compose/read_ahead.h"
 #include "fleetctl/compose/removals.h"
 #include "fleetctl/compose/survey.h"
 #include "fleetctl/compose/trial.h"
@@ -385,6 +386,7 @@ struct apply_source *compose_source_new(struct ctl *ctl, const struct compose_cl
                                   .find_stored = find_stored,
                                   .read_stored_file = read_stored_file,
                                   .has_credential = has_credential,
+                                  .read_ahead = compose_read_ahead,
                                   .knows_all_ports = knows_all_ports,
                                   .renews_all = ctl->options.regenerate,
                                   .ask_image = compose_ask_image,

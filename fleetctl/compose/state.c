@@ -22,6 +22,12 @@ json_t *compose_get(struct compose *c, const char *path, const char *key)
     return reply;
 }
 
+const char *compose_path(struct compose *c, const char *before, const char *name, const char *after)
+{
+    return project_text(&c->project, "%s%s%s", before, project_keep(&c->project, ctl_api_escape(name)),
+                        after);
+}
+
 struct compose_unit *compose_stored(struct compose *c, const char *name)
 {
     struct project *p = &c->project;
@@ -32,8 +38,7 @@ struct compose_unit *compose_stored(struct compose *c, const char *name)
     if (unit->name != NULL)
         return unit->file != NULL ? unit : NULL;
     unit->name = name_map_name(unit);
-    revision =
-        compose_get(c, project_text(p, "history/%s?revision=0", project_keep(p, ctl_api_escape(name))), NULL);
+    revision = compose_get(c, compose_path(c, "history/", name, "?revision=0"), NULL);
     text = ctl_api_text(revision, "unitFile");
     if (text[0] == '\0' || (c->result = unit_file_parse(text, strlen(text), &unit->file, &c->err)) < 0)
         return NULL;

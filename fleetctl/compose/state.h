@@ -35,6 +35,9 @@ struct compose *compose_of(struct apply_source *source);
  * owns it. */
 json_t *compose_get(struct compose *c, const char *path, const char *key);
 
+/* Joins a path, in which 'name' is escaped. It lives as long as the project. */
+const char *compose_path(struct compose *c, const char *before, const char *name, const char *after);
+
 /* The newest revision of a unit, read once; NULL: there is none. */
 struct compose_unit *compose_stored(struct compose *c, const char *name);
 

@@ -100,6 +100,7 @@ void compose_survey(struct compose *c)
     struct project *p = &c->project;
     bool takes_web_port = false;
 
+    compose_credentials_expect(c);
     compose_find_application(c);
     edit_find_successors(&c->edit);
     compose_keep(c);

@@ -178,6 +178,8 @@ static void convert_project(struct project *p, const char *file_name)
     read_project(p, file_name, &top);
     if (p->error != NULL)
         return;
+    if (p->read_ahead != NULL)
+        p->read_ahead(p);
     p->has_all_ports = p->knows_all_ports == NULL || p->knows_all_ports(p);
     p->has_private_files = p->is_direct && p->has_all_ports; /* They have one feature level. */
     proxy_leave_out(p, &top);

@@ -105,6 +105,7 @@ struct project {
                             struct strbuf *ret);
     char salt[33]; /* Random hex digits, for a new private file. */
     bool (*has_credential)(struct project *p, const char *name);
+    void (*read_ahead)(struct project *p);      /* Called when the services' names are known. May be NULL. */
     bool (*knows_all_ports)(struct project *p); /* Whether the cluster has AllPorts=. May be NULL: it has. */
     /* Appends the paths of the image's VOLUME instructions. With IMAGE_UNKNOWN, *ret_why is a remedy. */
     enum image_answer (*ask_image)(struct project *p, const char *image, struct strlist *ret,

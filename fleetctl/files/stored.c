@@ -6,6 +6,13 @@
 #include "base/alloc.h"
 #include "protocol/base64.h"
 
+void stored_file_expect(struct ctl *ctl, const char *hash)
+{
+    _cleanup_(freep) char *path = xasprintf("files/%s", hash);
+
+    ctl_api_expect_lasting(ctl->api, path);
+}
+
 int stored_file_read(struct ctl *ctl, const char *hash, struct strbuf *ret, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("files/%s", hash);

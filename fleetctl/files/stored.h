@@ -11,3 +11,6 @@ int stored_file_read(struct ctl *ctl, const char *hash, struct strbuf *ret, stru
 
 /* The manifest that a stored unit file names; an empty one if it names none. */
 int stored_manifest_read(struct ctl *ctl, const char *unit_text, struct manifest *ret, struct err *err);
+
+/* ctl_api_expect() for stored_file_read(), or for the manifest with this hash. */
+void stored_file_expect(struct ctl *ctl, const char *hash);

@@ -241,6 +241,31 @@ static int check_quadlets(const struct files_to_send *files, struct err *err)
                    place_of(files, i));
 }
 
+/* Returns the place of the first unit with files, or NULL. */
+static const char *list_hashes(const struct files_to_send *files, struct strlist *ret)
+{
+    const char *first = NULL;
+
+    for (size_t i = files->count; i-- > 0;)
+        if (manifest_of_unit(files->units[i]->file) != NULL) {
+            add_hashes(files->units[i], ret);
+            first = place_of(files, i);
+        }
+    return first;
+}
+
+void files_expect_upload(const struct files_to_send *files)
+{
+    _cleanup_(strlist_done) struct strlist hashes = {0};
+    _cleanup_(json_decrefp) json_t *body = NULL;
+
+    if (!ctl_api_reads_ahead(files->ctl->api) || list_hashes(files, &hashes) == NULL ||
+        hashes.count > API_FILES_MAX)
+        return;
+    body = json_pack("{s:o}", "hashes", ctl_api_array(&hashes));
+    ctl_api_expect(files->ctl->api, "POST", "missing-files", body);
+}
+
 int files_upload(struct files_to_send *files, bool dry_run, struct err *err)
 {
     struct ctl *ctl = files->ctl;
@@ -249,16 +274,12 @@ int files_upload(struct files_to_send *files, bool dry_run, struct err *err)
     _cleanup_(upload_done) struct upload upload = {
         .ctl = ctl, .missing = json_object(), .batch = json_array()};
     _cleanup_(strlist_done) struct strlist hashes = {0};
-    const char *first = NULL; /* The place of the first unit with files. */
+    const char *first;
     int r = check_quadlets(files, err);
 
     if (r < 0)
         return r;
-    for (size_t i = count; i-- > 0;)
-        if (manifest_of_unit(units[i]->file) != NULL) {
-            add_hashes(units[i], &hashes);
-            first = place_of(files, i);
-        }
+    first = list_hashes(files, &hashes);
     if (first == NULL)
         return 0;
     r = ask_for_all(&upload, &hashes, err);

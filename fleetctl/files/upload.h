@@ -24,3 +24,6 @@ bool files_are_large(const struct local_file *const *units, size_t count);
 /* Sends the manifests and files that the cluster lacks. A dry run makes the same checks, and sends nothing.
  * Fails like ctl_api_call(), but never with -ENOENT or -EEXIST. */
 int files_upload(struct files_to_send *files, bool dry_run, struct err *err);
+
+/* ctl_api_expect() for the first request of files_upload(). */
+void files_expect_upload(const struct files_to_send *files);

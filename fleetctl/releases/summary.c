@@ -11,6 +11,8 @@
 #include "fleetctl/wait/url_probe.h"
 #include "units/short_name.h"
 
+#define ONLY_NEWEST "&newest=yes"
+
 #define UNITS_MAX     64u /* Of an application: those whose URLs are looked for. */
 #define INSTANCES_MAX 16u /* Of a unit: with more, its release is not named. */
 
@@ -39,10 +41,17 @@ void summaries_done(struct release_summaries *summaries)
 
 /* ---- the release ---- */
 
+/* The caller owns it. */
+static char *releases_path(const struct release_summary *summary, const char *query)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(summary->application);
+
+    return xasprintf("releases?application=%s%s", escaped, query);
+}
+
 static json_t *find_release(struct ctl *ctl, const struct release_summary *summary, const char *query)
 {
-    _cleanup_(freep) char *escaped = ctl_api_escape(summary->application),
-                          *path = xasprintf("releases?application=%s%s", escaped, query);
+    _cleanup_(freep) char *path = releases_path(summary, query);
     _cleanup_(json_decrefp) json_t *page = NULL;
 
     ctl_api_call(ctl->api, "GET", path, NULL, 0, &page, NULL);
@@ -55,7 +64,7 @@ static json_t *find_release(struct ctl *ctl, const struct release_summary *summa
 /* The command's release, or else the newest one; NULL: it cannot be read. The caller owns it. */
 static json_t *read_release(struct ctl *ctl, const struct release_summary *summary)
 {
-    return find_release(ctl, summary, "&newest=yes") ?: find_release(ctl, summary, "");
+    return find_release(ctl, summary, ONLY_NEWEST) ?: find_release(ctl, summary, "");
 }
 
 /* "3 (commit 1a2b3c4, tag v4)", for a release or a revision. The caller owns the text. */
@@ -80,6 +89,16 @@ static char *label(struct ctl *ctl, const json_t *entity, const char *number_key
 static bool has_verdict(const json_t *release, const char *verdict)
 {
     return streq(ctl_api_text(release, "verdict"), verdict);
+}
+
+void summaries_expect_success(struct ctl *ctl, const struct release_summaries *summaries)
+{
+    for (size_t i = 0; i < summaries->count; i++) {
+        _cleanup_(freep) char *path = releases_path(&summaries->items[i], ONLY_NEWEST);
+
+        ctl_api_expect(ctl->api, "GET", path, NULL);
+        ctl_api_expect_get(ctl->api, "survival", summaries->items[i].application);
+    }
 }
 
 void summary_print_success(struct ctl *ctl, const struct release_summary *summary)

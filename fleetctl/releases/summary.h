@@ -29,3 +29,6 @@ void summary_print_success(struct ctl *ctl, const struct release_summary *summar
 /* After a failure: what has become of the release, and what each URL serves now. Prints nothing unless the
  * release has failed or is paused. 'rolled_back' has the units that the leader has rolled back, as keys. */
 void summary_print_failure(struct ctl *ctl, const struct release_summary *summary, const json_t *rolled_back);
+
+/* ctl_api_expect() for summary_print_success() of each. */
+void summaries_expect_success(struct ctl *ctl, const struct release_summaries *summaries);

@@ -230,6 +230,7 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
     int code = CTL_EXIT_DONE;
 
     apply_report_begin(ctl);
+    ctl_api_expect_lasting(ctl->api, "level"); /* Several checks read it, and it never falls. */
     for (size_t i = 0; i < ARRAY_SIZE(stages) && code == CTL_EXIT_DONE; i++)
         code = stages[i](&apply);
     apply_report_end(ctl, apply.is_accepted ? &apply.request.change : NULL, apply.request.source->notes,

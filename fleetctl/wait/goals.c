@@ -169,6 +169,24 @@ static void name_predecessors(const struct goals *goals)
                         units->items[i]);
 }
 
+/* The last kinds of goals only read, so their first requests travel together. The summaries must follow the
+ * probes of the URLs. */
+static void expect_reads(struct goals *goals, enum goal_kind kind)
+{
+    const struct strlist *published = &goals->units[GOAL_PUBLISHED];
+    struct ctl *ctl = goals->ctl;
+
+    if (kind == GOAL_PROBED) {
+        unit_warnings_expect(ctl, &goals->units[GOAL_PROBED]);
+        if (goals->units[GOAL_MIRRORED].count > 0)
+            ctl_api_expect(ctl->api, "GET", "mirrors", NULL);
+        for (size_t i = 0; i < published->count; i++)
+            ctl_api_expect_get(ctl->api, "urls", published->items[i]);
+    }
+    if (kind == GOAL_PUBLISHED && !ctl->options.no_block)
+        summaries_expect_success(ctl, &goals->summaries);
+}
+
 int goals_wait(struct goals *goals, int code)
 {
     const bool no_block = goals->ctl->options.no_block;
@@ -182,9 +200,14 @@ int goals_wait(struct goals *goals, int code)
     if (no_block || goals->points.points != NULL)
         results_note_pending(goals->ctl, &goals->units[GOAL_STARTED]);
     code = rollout_worse_status(code, wait_for_points(goals));
-    for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++)
-        if ((goals->units[kind].count > 0 || kind == GOAL_PUBLISHED) && code <= (int)kinds[kind].worst)
+    for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++) {
+        if (code > (int)kinds[kind].worst)
+            continue;
+        if (code == CTL_EXIT_DONE)
+            expect_reads(goals, kind);
+        if (goals->units[kind].count > 0 || kind == GOAL_PUBLISHED)
             code = rollout_worse_status(code, wait_for_kind(goals, kind));
+    }
     board_end(TAKE_PTR(goals->ctl->board));
     if (!goals->opens_ports && code != CTL_EXIT_INTERRUPTED)
         outside_look(&goals->outside);

@@ -484,6 +484,15 @@ static int check_unit(struct rollout_follower *f, const char *name, struct err *
     return 0;
 }
 
+static void expect_rollouts(const struct rollout_follower *f)
+{
+    const char *name;
+    json_t *goal;
+
+    json_object_foreach (f->goals, name, goal)
+        ctl_api_expect_get(f->ctl->api, "rollouts", name);
+}
+
 /* Waits until one of the rollouts ends, or for the next look at their progress. */
 static int wait_a_while(struct rollout_follower *f, struct err *err)
 {
@@ -495,6 +504,7 @@ static int wait_a_while(struct rollout_follower *f, struct err *err)
     json_object_foreach (f->goals, name, goal)
         json_array_append_new(json_object_get(body, "units"), json_string(name));
     board_update(f->ctl->board);
+    expect_rollouts(f);
     return ctl_api_call(f->ctl->api, "POST", "wait", body, ROUND_MS, NULL, err);
 }
 
@@ -505,6 +515,7 @@ static int check_units(struct rollout_follower *f, struct err *err)
     void *next;
     int r = 0;
 
+    expect_rollouts(f);
     json_object_foreach_safe (f->goals, next, name, goal) {
         r = check_unit(f, name, err);
         if (r < 0)

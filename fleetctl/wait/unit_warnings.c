@@ -31,12 +31,28 @@ static void print_states(struct ctl *ctl, const char *name, const char *place, c
                       name);
 }
 
+/* The caller owns it. */
+static char *path_of(const char *name)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name);
+
+    return xasprintf("state?unitName=%s&warnings=yes", escaped);
+}
+
+void unit_warnings_expect(struct ctl *ctl, const struct strlist *units)
+{
+    for (size_t i = 0; i < units->count; i++) {
+        _cleanup_(freep) char *path = path_of(units->items[i]);
+
+        ctl_api_expect(ctl->api, "GET", path, NULL);
+    }
+}
+
 static int print_unit(struct ctl *ctl, const char *name, const struct unit_places *places,
                       uint64_t deadline_ms)
 {
     const char *place = places->find != NULL ? places->find(places->data, name) : NULL;
-    _cleanup_(freep) char *escaped = ctl_api_escape(name),
-                          *path = xasprintf("state?unitName=%s&warnings=yes", escaped);
+    _cleanup_(freep) char *path = path_of(name);
     int r = 0;
 
     for (uint64_t ms = 20; r == 0; ms += ms / 4) {

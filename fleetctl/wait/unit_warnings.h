@@ -13,3 +13,6 @@ struct unit_places {
 /* Waits some seconds at most for the first probes. The units have their results already, so an error or
  * Ctrl-C only ends the output. */
 void unit_warnings_print(struct ctl *ctl, const struct strlist *units, const struct unit_places *places);
+
+/* ctl_api_expect() for that. */
+void unit_warnings_expect(struct ctl *ctl, const struct strlist *units);

@@ -42,14 +42,25 @@ static json_t *keep_probes(const json_t *reply, json_t *by_url)
     return left;
 }
 
+static bool compares_urls(const struct ctl *ctl)
+{
+    return !ctl->options.dry_run && !ctl->options.no_block;
+}
+
+/* Takes over 'value'. */
+static json_t *new_survey(const char *member, json_t *value)
+{
+    return json_pack("{s:o, s:s, s:i}", member, value, "recall", "all", "waitMs", BEFORE_MS);
+}
+
 /* Takes over 'value'. An error does not matter: the command itself meets it, or the leader is too old. */
 static bool probe_before(struct ctl *ctl, const char *member, json_t *value)
 {
     const uint64_t end_ms = now_ms() + BEFORE_MS;
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:o, s:s}", member, value, "recall", "all");
+    _cleanup_(json_decrefp) json_t *body = new_survey(member, value);
 
     json_decref(TAKE_PTR(ctl->urls_before));
-    if (ctl->options.dry_run || ctl->options.no_block)
+    if (!compares_urls(ctl))
         return true;
     do {
         _cleanup_(json_decrefp) json_t *reply = NULL;
@@ -69,6 +80,14 @@ bool url_probe_before(struct ctl *ctl, const struct strlist *units)
     return probe_before(ctl, "units", ctl_api_array(units));
 }
 
+void url_probe_expect_before(struct ctl *ctl, const struct strlist *units)
+{
+    _cleanup_(json_decrefp) json_t *body = new_survey("units", ctl_api_array(units));
+
+    if (compares_urls(ctl))
+        ctl_api_expect(ctl->api, "POST", "urls", body);
+}
+
 void url_probe_before_credential(struct ctl *ctl, const char *credential)
 {
     probe_before(ctl, "credential", json_string(credential));
@@ -82,7 +101,7 @@ void url_probe_before_drain(struct ctl *ctl, json_t *machine_ids)
 /* An error does not matter: the unit may be new, or the leader too old. */
 void url_probe_before_change(struct ctl *ctl, const char *unit)
 {
-    for (unsigned i = 0; i < PUBLISHED_URLS_MAX && !ctl->options.dry_run && !ctl->options.no_block; i++) {
+    for (unsigned i = 0; i < PUBLISHED_URLS_MAX && compares_urls(ctl); i++) {
         _cleanup_(json_decrefp) json_t *probe = NULL;
 
         if (url_probe_one(ctl, unit, NULL, URL_PROBE_MS, &probe, &(struct err){0}) < 0 ||

@@ -24,3 +24,6 @@ int url_probe_one(struct ctl *ctl, const char *unit, const char *url, uint64_t w
 /* Both take NULL for a URL that was not requested. The status is 0 if it is not known. */
 enum url_response url_probe_response(const json_t *probe);
 unsigned url_probe_status(const json_t *probe);
+
+/* ctl_api_expect() for url_probe_before(). */
+void url_probe_expect_before(struct ctl *ctl, const struct strlist *units);

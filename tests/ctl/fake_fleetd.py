@@ -10,7 +10,9 @@ understand each other is tested with the real fleetd."""
 from __future__ import annotations
 
 import hashlib
+import http.client
 import http.server
+import io
 import json
 import os
 import socketserver
@@ -68,8 +70,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def address_string(self) -> str:
         return "unix"
 
+    def body_of(self, obj: Any, raw: bytes | None) -> bytes:
+        return raw if raw is not None else (b"" if obj is None else json.dumps(self.server.fake.spoil(obj)).encode())
+
     def reply(self, status: int, obj: Any = None, raw: bytes | None = None) -> None:
-        data = raw if raw is not None else (b"" if obj is None else json.dumps(self.server.fake.spoil(obj)).encode())
+        data = self.body_of(obj, raw)
         self.send_response(status)
         if data:
             self.send_header("Content-Type", "application/json")
@@ -89,6 +94,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         fake = self.server.fake
         obj = json.loads(body.partition(b"\n")[0] if path.endswith("/pipe") else body) if body else None
         path = path[len(PREFIX):] if path.startswith(PREFIX) else "?" + path
+        if path == "/bundle" and fake.has_bundles:
+            return self.bundle(obj)
         with fake.lock:
             fake.log.append((self.command, path, query, obj, size))
             if "Idempotency-Key" in self.headers:
@@ -107,6 +114,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = handle_any
 
+    def bundle(self, body: Any) -> None:
+        responses: list[Json] = []
+        self.server.fake.bundles.append([f"{request['method']} {request['path']}" for request in body["requests"]])
+        for request in body["requests"]:
+            part = Part(self, request, responses)
+            part.handle_any()
+            if part.close_connection:
+                self.close_connection = True
+                return
+            if responses[-1]["status"] == 429 or responses[-1]["status"] >= 500:
+                break
+        self.reply(200, raw=json.dumps({"responses": responses}).encode())
+
     def scripted(self, rule: Json) -> None:
         if rule.get("sleep"):
             self.server.fake.stopping.wait(rule["sleep"])
@@ -122,6 +142,20 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.error(rule["status"], rule["message"])
         else:
             self.reply(rule.get("status", 200), rule.get("json"))
+
+
+class Part(Handler):
+    """A request in a bundle."""
+
+    def __init__(self, bundle: Handler, request: Json, responses: list[Json]) -> None:
+        body = request.get("body", "").encode()
+        self.server, self.command, self.path = bundle.server, request["method"], request["path"]
+        self.rfile, self.wfile, self.headers = io.BytesIO(body), io.BytesIO(), http.client.HTTPMessage()
+        self.headers["Content-Length"] = str(len(body))
+        self.collected, self.close_connection = responses, False
+
+    def reply(self, status: int, obj: Any = None, raw: bytes | None = None) -> None:
+        self.collected.append({"status": status, "body": self.body_of(obj, raw).decode(errors="replace")})
 
 
 class Server(FakeServer, socketserver.UnixStreamServer):
@@ -143,6 +177,8 @@ class Fake:
         self.rules: list[Json] = []
         self.log: list[Request] = []
         self.keys: list[tuple[str, str | None]] = []  # Idempotency-Key and Fleet-Retry-Since of each request with a key.
+        self.has_bundles = True
+        self.bundles: list[list[str]] = []  # The requests of each, which are in 'log', too.
         self.version = 0
         self.page = 100
         self.knows_names = True  # GET /units?names=

@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What fleetctl reads ahead through a tunnel, and that it says the same as on the local socket. Run by test_ctl.py."""
+
+from __future__ import annotations
+
+from bench import Bench
+from fake_fleetd import Json
+from test_laptop import other_host
+from test_problems import FAILED, four_replicas, problems
+from test_remote import SERVICE, Ssh
+
+TUNNEL = "--tunnel=gate"
+
+
+def troubled_cluster(b: Bench) -> None:
+    four_replicas(b)
+    b.fake.on("GET", "/problems", json=problems(FAILED))
+
+
+def test_bundles_carry_all_of_status(b: Bench) -> None:
+    troubled_cluster(b)
+    near, alone = b.run("status"), list(b.fake.log)
+    assert b.fake.bundles == [] and "web@2.service has failed" in near[1], near
+    b.fake.log.clear()
+    assert b.run(TUNNEL, "status", env=Ssh(b).env) == near
+    assert b.fake.log == alone and [len(bundle) for bundle in b.fake.bundles] == [len(alone)], b.fake.bundles
+
+
+def test_bundles_are_tried_once_if_they_do_not_work(b: Bench) -> None:
+    env = Ssh(b).env
+    responses: list[Json] = [{"status": 404, "message": ""}, {"status": 403, "message": "no role"}, {"raw": b"<html>"},
+                             {"json": {"responses": []}}, {"json": {"responses": [7]}}]
+    for response in responses:
+        b.fake.reset()
+        troubled_cluster(b)
+        b.fake.has_bundles = False
+        b.fake.on("POST", "/bundle", **response)
+        assert b.run(TUNNEL, "status", env=env) == b.run("status"), response
+        assert len(b.fake.requests("POST", "/bundle")) == 1, response
+
+
+def test_bundles_leave_each_error_to_its_request(b: Bench) -> None:
+    env = Ssh(b).env
+    for path in ("/problems", "/units", "/rollouts"):
+        for status in (403, 500, 503):
+            b.fake.reset()
+            b.fake.on("GET", path, status=status, message="it is broken")
+            troubled_cluster(b)
+            assert b.run(TUNNEL, "status", env=env) == b.run("status"), (path, status)
+
+
+def test_bundles_of_another_cluster_are_not_believed(b: Bench) -> None:
+    troubled_cluster(b)
+    with other_host(b, cluster="") as (other, option):
+        other.on("GET", "/problems", json=problems())
+        b.expect([TUNNEL, option, "status"], 0, ["web@2.service has failed"], ["belongs to no cluster"], env=Ssh(b).env)
+        assert len(other.bundles) == 1
+
+
+def test_bundles_carry_no_change(b: Bench) -> None:
+    b.fake.on("GET", "/level", json={"level": 15})
+    b.fake.on("GET", "/status", json={"retrySince": 7})
+    b.fake.on("POST", "/urls", json={"urls": []})
+    b.file("a.service", SERVICE)
+    b.expect([TUNNEL, "apply", "a.service"], 0, None, None, env=Ssh(b).env)
+    assert len(b.fake.keys) == len(b.fake.requests("GET", "/level")) == 1, b.fake.log
+    assert b.fake.bundles and not any("POST /fleet/v1/units" in bundle for bundle in b.fake.bundles), b.fake.bundles
+
+
+def test_bundles_repeat_a_query_whose_response_was_lost(b: Bench) -> None:
+    b.fake.on("GET", "/level", json={"level": 15})
+    b.fake.on("GET", "/status", json={"retrySince": 7})
+    b.fake.on("POST", "/urls", close=True, times=1)
+    b.fake.on("POST", "/urls", json={"urls": []})
+    b.file("a.service", SERVICE)
+    b.expect([TUNNEL, "apply", "a.service"], 0, None, None, env=Ssh(b).env)
+    assert len(b.fake.requests("POST", "/urls")) == 2 and len(b.fake.keys) == 1, b.fake.log
