@@ -5,7 +5,7 @@ ACLOCAL_AMFLAGS = -I m4
 # The same for all, so each source is compiled once. tools/lint checks which directory may use what.
 AM_CPPFLAGS = -I$(top_srcdir) -I$(top_builddir) -DSOURCE_DIR='"$(top_srcdir)"' \
 	$(SYSTEMD_CFLAGS) $(UV_CFLAGS) $(MNL_CFLAGS) $(RAFT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(MICROHTTPD_CFLAGS) $(CURL_CFLAGS) $(YAML_CFLAGS) \
-	$(JANSSON_CFLAGS) $(INIH_CFLAGS) $(GNUTLS_CFLAGS) $(NETTLE_CFLAGS)
+	$(JANSSON_CFLAGS) $(INIH_CFLAGS) $(GNUTLS_CFLAGS) $(NETTLE_CFLAGS) $(ZSTD_CFLAGS)
 AM_CFLAGS = -std=gnu11 $(WARN_CFLAGS) $(CMOCKA_CFLAGS)
 
 # fleetd's, from the top of the architecture to its bottom; and what they need of the system.
@@ -17,7 +17,7 @@ FLEET_LIBS = \
 	raftstore/libraftstore.a raftstore/raft/libconsensus.a raftstore/registry/libregistry.a \
 	dns/client/libdnsclient.a net/libnet.a constraints/libconstraints.a protocol/libprotocol.a units/libunits.a pki/libpki.a base/libbase.a
 SYSTEM_LIBS = $(RAFT_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS) $(MICROHTTPD_LIBS) $(GNUTLS_LIBS) $(NETTLE_LIBS) \
-	$(PROTOBUF_C_LIBS) $(JANSSON_LIBS) $(INIH_LIBS) -lpthread
+	$(PROTOBUF_C_LIBS) $(JANSSON_LIBS) $(INIH_LIBS) $(ZSTD_LIBS) -lpthread
 # What is installed goes to the prefix that distcheck chooses, /etc included.
 AM_DISTCHECK_CONFIGURE_FLAGS = --sysconfdir="$$dc_install_base/etc"
 

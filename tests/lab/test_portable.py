@@ -342,7 +342,7 @@ def test_contents_and_needs(lab: Lab) -> None:
     subprocess.run(["sha256sum", "--quiet", "--check", f"{tarball.name}.sha256"], cwd=tarball.parent, check=True)
     unpack_tarball(host)
     listed = re.findall(r"^(\S+) +\d\S+ +\S", host.read("/root/fleet/LIBRARIES"), re.MULTILINE)
-    assert {"gnutls28", "curl", "raft", "libyaml"} <= set(listed)
+    assert {"gnutls28", "curl", "raft", "libyaml", "libzstd"} <= set(listed)
     assert all("opyright" in host.read(f"/root/fleet/licenses/{name}") for name in listed)
     if re.search(r"\baes\b", Path("/proc/cpuinfo").read_text()):
         assert "AES" in run(host, "GNUTLS_DEBUG_LEVEL=2 fleet/bin/fleetd --version 2>&1 | grep 'was detected'").stdout
