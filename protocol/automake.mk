@@ -24,6 +24,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/container_trial.h \
 	protocol/port_check.h \
 	protocol/unit_log.c protocol/unit_log.h \
+	protocol/upload_limits.h \
 	protocol/url_probe.h \
 	protocol/variables_file.c protocol/variables_file.h \
 	protocol/move_task.h \

@@ -126,6 +126,11 @@ paths:
                 size: {$ref: Count}
                 offset: {$ref: Count}
                 canList: {type: boolean, description: "The client follows listOffset, so the host may reuse parts of its other files."}
+                uncompressedSize:
+                  $ref: Count
+                  description: >-
+                    The bytes are one zstd frame (RFC 8878) with this many bytes of the file, at most 16 MiB. Only for a host
+                    that has responded with canDecompress, and not with isList. Since 3.3.0.
                 isList: {type: boolean, description: "The bytes are the list of the chunks at the offset (protocol/chunks.h in the sources)."}
       responses:
         200:
@@ -138,6 +143,10 @@ paths:
               complete: {type: boolean, description: "The host has verified the whole file."}
               listOffset: {$ref: Count, description: "The host wants the list of chunks from this offset."}
               wanted: {$ref: Count, description: "How many bytes to send next. With 0, repeat the request without bytes."}
+              missing: {$ref: Count, description: "Like wanted, but not cut to 1 MiB: for larger pieces. Since 3.3.0."}
+              canDecompress: {type: boolean, description: "The host accepts uncompressedSize. Since 3.3.0."}
+              busyMs: {$ref: Count, description: "How long the host has worked on the request. Since 3.3.0."}
+        400: {$ref: Failure, description: "Also for a damaged frame, or one of another size. The earlier bytes stay."}
         409: {$ref: Failure, description: "The reason is not-reserved or wrong-hash."}
         429: {$ref: Failure, description: "The host is busy, or old revisions are making space on its disk. Repeat the request."}
         507: {$ref: Failure, description: "The host's disk is too full."}

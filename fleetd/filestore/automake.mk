@@ -2,6 +2,7 @@
 noinst_LIBRARIES += fleetd/filestore/libfilestore.a
 fleetd_filestore_libfilestore_a_SOURCES = \
 	fleetd/filestore/coordinator.c fleetd/filestore/coordinator.h \
+	fleetd/filestore/decompress.c fleetd/filestore/decompress.h \
 	fleetd/filestore/delta.c fleetd/filestore/delta.h \
 	fleetd/filestore/directory.c fleetd/filestore/directory.h \
 	fleetd/filestore/disk.c fleetd/filestore/disk.h \

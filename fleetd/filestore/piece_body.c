@@ -9,8 +9,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/http/json.h"
-
-#define JSON_LINE_MAX 1024u
+#include "protocol/upload_limits.h"
 
 int file_id_from_json(const json_t *object, struct file_id *ret, struct err *err)
 {
@@ -30,13 +29,14 @@ int file_id_from_json(const json_t *object, struct file_id *ret, struct err *err
 
 int piece_body_parse(const char *body, size_t size, struct piece_body *ret, struct err *err)
 {
-    const char *newline = memchr(body, '\n', MIN(size, JSON_LINE_MAX));
+    const char *newline = memchr(body, '\n', MIN(size, UPLOAD_LINE_MAX));
     const size_t line_size = newline != NULL ? (size_t)(newline + 1 - body) : size;
     _cleanup_(http_json_decrefp) json_t *json = NULL;
     struct piece_body piece = {.bytes = body + line_size, .size = size - line_size};
+    uint64_t uncompressed_size;
     int r;
 
-    if (line_size > JSON_LINE_MAX)
+    if (line_size > UPLOAD_LINE_MAX)
         return err_set(err, -EINVAL, "the body must begin with a line of JSON");
     r = http_json_parse_object(body, line_size, &json, err);
     if (r >= 0)
@@ -47,9 +47,19 @@ int piece_body_parse(const char *body, size_t size, struct piece_body *ret, stru
         r = http_json_get_bool(json, "canList", &piece.can_list, err);
     if (r >= 0)
         r = http_json_get_bool(json, "isList", &piece.is_list, err);
+    if (r >= 0)
+        r = http_json_get_count(json, "uncompressedSize", 0, &uncompressed_size, err);
     if (r < 0)
         return err_prefix(err, -EINVAL, "unable to decode body");
-    if (piece.offset > piece.id.size || (!piece.is_list && piece.size > piece.id.size - piece.offset))
+    if (uncompressed_size > UPLOAD_UNCOMPRESSED_MAX)
+        return err_set(err, -EINVAL, "\"uncompressedSize\" is above the limit of %zu: send smaller pieces",
+                       UPLOAD_UNCOMPRESSED_MAX);
+    piece.is_compressed = uncompressed_size > 0;
+    if (piece.is_compressed && piece.is_list)
+        return err_set(err, -EINVAL, "a list of chunks cannot be compressed: leave \"uncompressedSize\" out");
+    if (!piece.is_list)
+        piece.file_bytes = piece.is_compressed ? uncompressed_size : piece.size;
+    if (piece.offset > piece.id.size || piece.file_bytes > piece.id.size - piece.offset)
         return err_set(err, -EINVAL, "the bytes reach beyond the end of the file");
     *ret = piece;
     return 0;

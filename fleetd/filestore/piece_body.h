@@ -11,9 +11,11 @@ struct piece_body {
     struct file_id id;
     uint64_t offset;
     const char *bytes; /* Borrowed from the body. */
-    size_t size;       /* They end within the file. */
-    bool can_list;     /* The client sends lists of chunks on request. */
-    bool is_list;      /* The bytes are such a list. */
+    size_t size;
+    size_t file_bytes;  /* They stand for so many bytes of the file, which end within it. */
+    bool is_compressed; /* They are a frame for piece_decompress(), of UPLOAD_UNCOMPRESSED_MAX at most. */
+    bool can_list;      /* The client sends lists of chunks on request. */
+    bool is_list;       /* The bytes are such a list. */
 };
 
 /* Both fail with -EINVAL and a text. */

@@ -11,17 +11,20 @@
 #include "base/alloc.h"
 #include "base/heap.h"
 #include "base/times.h"
+#include "fleetd/filestore/decompress.h"
 #include "fleetd/filestore/delta.h"
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/piece_body.h"
 #include "fleetd/filestore/verify.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
+#include "protocol/upload_limits.h"
 
 #define UPLOADS_MAX 16u
 #define OFFER_MS    4000u  /* The longest wait for the leader's verdict. */
 #define COPY_MS     1000u  /* A request copies from seeds for this long. */
 #define IDLE_MS     30000u /* Then the next piece needs a new verdict. The partial file stays longer. */
+#define MISSING_MAX (2 * UPLOAD_UNCOMPRESSED_MAX) /* A client prepares one piece in advance. */
 
 /* OFFERED -> BUSY (opening) -> IDLE <-> BUSY (searching, writing) -> BUSY (verifying, committing) */
 enum upload_state { UPLOAD_OFFERED, UPLOAD_BUSY, UPLOAD_IDLE };
@@ -60,10 +63,19 @@ static void reply_json(struct http_request *request, unsigned status, json_t *js
     http_reply(request, status, "application/json", text, size);
 }
 
-static void reply_complete(struct http_request *request, uint64_t size)
+/* Takes over 'json'. The request has arrived at 'since_ms'. */
+static void reply_progress(struct http_request *request, uint64_t offset, uint64_t since_ms, json_t *json)
+{
+    http_json_set_count(json, "offset", offset);
+    http_json_set_count(json, "busyMs", now_ms() - since_ms);
+    json_object_set_new(json, "canDecompress", json_true());
+    reply_json(request, 200, json);
+}
+
+static void reply_complete(struct http_request *request, uint64_t size, uint64_t since_ms)
 {
     if (request != NULL)
-        reply_json(request, 200, json_pack("{s:I,s:b}", "offset", (json_int_t)size, "complete", true));
+        reply_progress(request, size, since_ms, json_pack("{s:b}", "complete", true));
 }
 
 static void reply_error(struct http_request *request, unsigned status, const char *reason, const char *text)
@@ -84,6 +96,13 @@ static void upload_free(struct upload *upload)
     DL_DELETE(upload->all->list, upload);
     upload->all->count--;
     free(upload);
+}
+
+/* The bytes before the refused request stay. */
+static void refuse(struct upload *upload, const char *text)
+{
+    reply_error(upload->request, 400, "", text);
+    upload_free(upload);
 }
 
 static void fail(struct upload *upload, int r, const struct err *err)
@@ -107,7 +126,7 @@ static void on_committed(int r, const struct err *err, void *data)
         fail(upload, r, err);
         return;
     }
-    reply_complete(upload->request, upload->id.size);
+    reply_complete(upload->request, upload->id.size, upload->since_ms);
     upload_free(upload);
 }
 
@@ -131,6 +150,8 @@ struct write_job {
     int fd;
     uint64_t offset;
     struct delta_run run;
+    size_t frame_size; /* Of 'bytes', if they are compressed. */
+    bool is_refused;
     char bytes[];
 };
 
@@ -146,30 +167,51 @@ static int write_piece(struct disk_job *base)
     return disk_write(job->fd, job->offset, job->bytes, job->run.size, &base->err);
 }
 
+/* One job runs at a time, so one piece at most is in memory at its full size. */
+static int write_compressed_piece(struct disk_job *base)
+{
+    struct write_job *job = (struct write_job *)base;
+    _cleanup_(freep) char *plain = xmalloc(job->run.size);
+    int r = piece_decompress(job->bytes, job->frame_size, plain, job->run.size, &base->err);
+
+    job->is_refused = r < 0;
+    for (size_t done = 0; r >= 0 && done < job->run.size; done += CHUNK_SPAN)
+        r = disk_write(job->fd, job->offset + done, plain + done, MIN(CHUNK_SPAN, job->run.size - done),
+                       &base->err);
+    return r;
+}
+
 static void on_written(struct disk_job *base)
 {
     const struct write_job *job = (struct write_job *)base;
 
-    if (base->r < 0) {
+    if (job->is_refused) {
+        refuse(job->upload, base->err.text);
+    } else if (base->r < 0) {
         fail(job->upload, base->r, &base->err);
-        return;
+    } else {
+        job->upload->offset += job->run.size;
+        proceed(job->upload);
     }
-    job->upload->offset += job->run.size;
-    proceed(job->upload);
 }
 
 /* The job has a copy of the bytes, because the client may go at any time. */
 static void begin_writing(struct upload *upload, struct delta_run run)
 {
-    struct write_job *job = xmalloc(sizeof *job + run.size);
+    const struct piece_body *piece = &upload->piece;
+    const bool is_compressed = run.fd < 0 && piece->is_compressed;
+    const size_t size = is_compressed ? piece->size : run.size;
+    struct write_job *job = xmalloc(sizeof *job + size);
 
-    *job = (struct write_job){.job = {.work = write_piece, .done = on_written},
-                              .upload = upload,
-                              .fd = upload->fd,
-                              .offset = upload->offset,
-                              .run = run};
+    *job = (struct write_job){
+        .job = {.work = is_compressed ? write_compressed_piece : write_piece, .done = on_written},
+        .upload = upload,
+        .fd = upload->fd,
+        .offset = upload->offset,
+        .run = run,
+        .frame_size = size};
     if (run.fd < 0)
-        memcpy(job->bytes, upload->piece.bytes, run.size);
+        memcpy(job->bytes, piece->bytes, size);
     disk_queue_add(upload->all->queue, &job->job);
 }
 
@@ -178,15 +220,27 @@ static void on_delta(void *upload)
     proceed(upload);
 }
 
-/* Tells the client what to send next. */
-static void await_client(struct upload *upload, const char *key, uint64_t value)
+/* Tells the client what to send next, and takes over 'json'. */
+static void await_client(struct upload *upload, json_t *json)
 {
+    json_object_set_new(json, "complete", json_false());
+    if (upload->request != NULL)
+        reply_progress(TAKE_PTR(upload->request), upload->offset, upload->since_ms, json);
+    else
+        json_decref(json);
     upload->state = UPLOAD_IDLE;
     upload->since_ms = now_ms();
-    if (upload->request != NULL)
-        reply_json(TAKE_PTR(upload->request), 200,
-                   json_pack("{s:I,s:b,s:I}", "offset", (json_int_t)upload->offset, "complete", false, key,
-                             (json_int_t)value));
+}
+
+static void await_bytes(struct upload *upload, size_t missing)
+{
+    await_client(upload, json_pack("{s:I,s:I}", "wanted", (json_int_t)MIN(missing, CHUNK_SPAN), "missing",
+                                   (json_int_t)missing));
+}
+
+static struct delta_run run_at(const struct upload *upload, size_t limit)
+{
+    return delta_run_at(upload->delta, upload->offset, MIN(limit, upload->id.size - upload->offset));
 }
 
 static void reuse_or_await(struct upload *upload)
@@ -198,18 +252,16 @@ static void reuse_or_await(struct upload *upload)
     if (delta_state(upload->delta) == DELTA_WANTS_LIST && upload->request != NULL && piece->is_list &&
         piece->offset == delta_listed(upload->delta) &&
         !delta_add_list(upload->delta, piece->bytes, piece->size)) {
-        reply_error(upload->request, 400, "", "the list of chunks is invalid");
-        upload_free(upload);
+        refuse(upload, "the list of chunks is invalid");
     } else if (delta_state(upload->delta) == DELTA_WANTS_LIST) {
-        await_client(upload, "listOffset", delta_listed(upload->delta));
+        await_client(upload, json_pack("{s:I}", "listOffset", (json_int_t)delta_listed(upload->delta)));
     } else if (delta_state(upload->delta) == DELTA_READY) {
-        const struct delta_run run =
-            delta_run_at(upload->delta, upload->offset, MIN(CHUNK_SPAN, upload->id.size - upload->offset));
+        const struct delta_run run = run_at(upload, CHUNK_SPAN);
 
         if (run.fd >= 0 && now_ms() - upload->since_ms < COPY_MS)
             begin_writing(upload, run);
         else
-            await_client(upload, "wanted", run.fd < 0 ? run.size : 0);
+            await_bytes(upload, run.fd < 0 ? run_at(upload, MISSING_MAX).size : 0);
     }
 }
 
@@ -225,9 +277,9 @@ static void proceed(struct upload *upload)
 
         upload->verification =
             verify_begin(upload->all->queue, path, &upload->id, false, on_verified, upload);
-    } else if (upload->request != NULL && !upload->piece.is_list && upload->piece.size > 0 &&
+    } else if (upload->request != NULL && upload->piece.file_bytes > 0 &&
                upload->piece.offset == upload->offset) {
-        begin_writing(upload, (struct delta_run){.fd = -1, .size = upload->piece.size});
+        begin_writing(upload, (struct delta_run){.fd = -1, .size = upload->piece.file_bytes});
     } else {
         reuse_or_await(upload);
     }
@@ -308,7 +360,7 @@ void uploads_request(struct uploads *all, struct http_request *request)
     heap_keep_blocks();
     upload = find(all, &piece.id);
     if (local_store_has(all->store, &piece.id)) {
-        reply_complete(request, piece.id.size);
+        reply_complete(request, piece.id.size, now_ms());
     } else if (upload == NULL && all->count < UPLOADS_MAX) {
         offer(all, request, &piece);
     } else if (upload == NULL || upload->state != UPLOAD_IDLE) {
