@@ -136,6 +136,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
 	fleetctl/files/overlay.c fleetctl/files/overlay.h \
+	fleetctl/files/pace.c fleetctl/files/pace.h \
+	fleetctl/files/piece.c fleetctl/files/piece.h \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
 	fleetctl/files/proxy_snippets.c fleetctl/files/proxy_snippets.h \
 	fleetctl/files/read_meter.c fleetctl/files/read_meter.h \
@@ -355,7 +357,7 @@ CLEANFILES += fleetctl/setup/script.c
 EXTRA_DIST += fleetctl/setup/host.sh
 
 FLEETCTL_LIBS = fleetctl/libfleetctl.a dns/client/libdnsclient.a protocol/libprotocol.a units/libunits.a pki/libpki.a base/libbase.a \
-	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(YAML_LIBS) $(JANSSON_LIBS) $(MICROHTTPD_LIBS) -lresolv -lpthread
+	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(YAML_LIBS) $(JANSSON_LIBS) $(MICROHTTPD_LIBS) $(ZSTD_LIBS) -lresolv -lpthread
 
 bin_PROGRAMS += fleetctl/fleetctl
 fleetctl_fleetctl_SOURCES = fleetctl/main.c

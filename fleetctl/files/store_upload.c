@@ -14,15 +14,16 @@
 #include "base/size.h"
 #include "base/times.h"
 #include "fleetctl/files/local_tree.h"
+#include "fleetctl/files/piece.h"
 #include "fleetctl/files/progress.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_reasons.h"
 #include "protocol/chunks.h"
 
-#define PIECE_SIZE     CHUNK_SPAN
-#define PIECE_EXTRA_MS 50000u /* For a slow network, the search for chunks, and the final verification. */
-#define RENEW_MS       5000u  /* A reservation lasts 30 s. */
+#define SMALL_FILE_MAX CHUNK_SPAN /* Its first request has all of it. */
+#define PIECE_EXTRA_MS 50000u     /* For a slow network, the search for chunks, and the final verification. */
+#define RENEW_MS       5000u      /* A reservation lasts 30 s. */
 #define POLL_LEAST_MS  10u
 #define POLL_MOST_MS   250u
 /* The command fails if too few voters can get a copy for this long. They may be making space meanwhile. */
@@ -33,7 +34,7 @@ struct file {
     struct store_source *source;
     uint64_t offset;      /* This host's fleetd has this many bytes. */
     uint64_t list_offset; /* It wants the list of chunks from here; the file's size: it does not. */
-    size_t wanted;        /* The next request covers this many bytes at most. */
+    uint64_t missing;     /* It lacks this many bytes at least, from 'offset'. */
     unsigned restarts;
     bool was_damaged; /* Then all of it is sent. */
     bool complete;    /* This host's fleetd has had the whole file. */
@@ -47,12 +48,16 @@ struct upload {
     json_t *state;       /* Its latest response. */
     uint64_t reserved_ms;
     bool unreported; /* In the latest round, the leader did not know of a complete file. */
-    char *piece;
+    struct piece pieces[2];
+    struct piece *piece, *next_piece; /* The second is made while the first travels. */
+    struct pace pace;
+    bool host_decompresses;
     struct retry retry; /* Of transient errors. */
 
     struct progress progress;
     size_t count; /* The files that the cluster has lacked. */
     uint64_t bytes, stored_bytes, sent_bytes;
+    uint64_t saved_bytes; /* By compression. */
     const char *first_name;
     bool has_own_files; /* Not all of them belong to images. */
 };
@@ -61,7 +66,8 @@ static void upload_done(struct upload *upload)
 {
     progress_done(&upload->progress);
     free(upload->files);
-    free(upload->piece);
+    piece_done(&upload->pieces[0]);
+    piece_done(&upload->pieces[1]);
     json_decref(upload->places);
     json_decref(upload->reservation);
     json_decref(upload->state);
@@ -128,21 +134,6 @@ static int changed(const struct file *file, struct err *err)
                    file->source->path);
 }
 
-static int read_piece(struct upload *upload, const struct file *file, int fd, uint64_t offset, size_t size,
-                      struct err *err)
-{
-    for (size_t done = 0; done < size;) {
-        const ssize_t n = pread(fd, upload->piece + done, size - done, (off_t)(offset + done));
-
-        if (n == 0)
-            return changed(file, err);
-        if (n < 0 && errno != EINTR)
-            return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
-        done += n > 0 ? (size_t)n : 0;
-    }
-    return 0;
-}
-
 static int check_unchanged(const struct file *file, int fd, const struct stat *before, struct err *err)
 {
     struct stat st;
@@ -174,36 +165,90 @@ static uint64_t number_up_to(const json_t *reply, const char *key, uint64_t max)
     return json_object_get(reply, key) != NULL ? MIN((uint64_t)ctl_api_number(reply, key), max) : max;
 }
 
-/* Sends 'size' bytes of 'list', or else of the piece, and learns where to continue. Returns 1 if fleetd has
- * the whole file. */
-static int send_piece(struct upload *upload, struct file *file, size_t size, const void *list,
+/* Learns where to continue, and how. */
+static int take_reply(struct upload *upload, struct file *file, const json_t *reply, uint64_t took_ms,
                       struct err *err)
 {
-    const struct store_source *source = file->source;
-    _cleanup_(strbuf_done) struct strbuf received = {0};
-    _cleanup_(json_decrefp) json_t *reply = NULL;
-    _cleanup_(json_decrefp) json_t *body =
-        json_pack("{s:s,s:I,s:I,s:b,s:b}", "sha256", source->hash, "size", (json_int_t)source->size, "offset",
-                  (json_int_t)(list != NULL ? file->list_offset : file->offset), "isList", list != NULL,
-                  "canList", !file->was_damaged);
-    const int r = ctl_api_exchange(upload->ctl->api, "uploads", body,
-                                   &(struct ctl_api_bytes){list ?: upload->piece, size, &received},
-                                   PIECE_EXTRA_MS, &reply, err);
+    const struct piece *piece = upload->piece;
     const json_t *offset = json_object_get(reply, "offset");
+    const uint64_t size = file->source->size;
 
-    if (r < 0)
-        return r;
-    if (!json_is_integer(offset) || (uint64_t)json_integer_value(offset) > source->size ||
-        (size > 0 && list == NULL && (uint64_t)json_integer_value(offset) == file->offset))
+    if (!json_is_integer(offset) || (uint64_t)json_integer_value(offset) > size ||
+        (piece->file_bytes > 0 && (uint64_t)json_integer_value(offset) == file->offset))
         return err_set(err, -EBADMSG, "fleetd's response is invalid");
     set_offset(upload, file, (uint64_t)json_integer_value(offset));
-    upload->sent_bytes += size;
-    file->source->sent_bytes += size;
-    file->list_offset = number_up_to(reply, "listOffset", source->size);
-    file->wanted = number_up_to(reply, "wanted", PIECE_SIZE);
+    file->list_offset = number_up_to(reply, "listOffset", size);
+    upload->host_decompresses = ctl_api_flag(reply, "canDecompress");
+    file->missing =
+        number_up_to(reply, upload->host_decompresses ? "missing" : "wanted", size - file->offset);
+    upload->sent_bytes += piece->size;
+    upload->saved_bytes += piece->is_compressed ? piece->file_bytes - piece->size : 0;
+    file->source->sent_bytes += piece->size;
+    pace_add(&upload->pace, &(struct pace_sample){.bytes = piece->size,
+                                                  .file_bytes = piece->file_bytes,
+                                                  .took_ms = took_ms,
+                                                  .host_ms = ctl_api_count(reply, "busyMs"),
+                                                  .level = piece->level,
+                                                  .compress_ms = piece->compress_ms});
     if (ctl_api_flag(reply, "complete"))
         return 1;
-    return file->offset < source->size ? 0 : err_set(err, -EBADMSG, "fleetd's response is invalid");
+    return file->offset < size ? 0 : err_set(err, -EBADMSG, "fleetd's response is invalid");
+}
+
+/* Returns 1 if fleetd has the whole file. */
+static int send_piece(struct upload *upload, struct file *file, struct err *err)
+{
+    const struct store_source *source = file->source;
+    const struct piece *piece = upload->piece;
+    const uint64_t begin_ms = now_ms();
+    _cleanup_(strbuf_done) struct strbuf received = {0};
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    _cleanup_(json_decrefp) json_t *body = json_pack(
+        "{s:s,s:I,s:I,s:b,s:b,s:o*}", "sha256", source->hash, "size", (json_int_t)source->size, "offset",
+        (json_int_t)piece->offset, "isList", piece->is_list, "canList", !file->was_damaged,
+        "uncompressedSize", piece->is_compressed ? json_integer((json_int_t)piece->file_bytes) : NULL);
+    const int r = ctl_api_exchange(upload->ctl->api, "uploads", body,
+                                   &(struct ctl_api_bytes){piece->bytes, piece->size, &received},
+                                   PIECE_EXTRA_MS, &reply, err);
+
+    return r < 0 ? r : take_reply(upload, file, reply, now_ms() - begin_ms, err);
+}
+
+/* For the missing bytes after the first 'skipped' ones. */
+static struct piece_order order_piece(const struct upload *upload, const struct file *file, int fd,
+                                      size_t skipped)
+{
+    return (struct piece_order){
+        .fd = fd,
+        .offset = file->offset + skipped,
+        .size_max = file->missing - skipped,
+        .pace = pace_choose(upload->host_decompresses ? &upload->pace : &(struct pace){0})};
+}
+
+/* Makes what the host has asked for, or takes it from the thread. */
+static int make_piece(struct upload *upload, const struct file *file, int fd)
+{
+    struct piece *next = upload->next_piece;
+    const bool has_next = piece_finish(next);
+    const struct piece_order order = order_piece(upload, file, fd, 0);
+
+    if (file->list_offset < file->source->size)
+        return piece_make_list(upload->piece, fd, file->list_offset, file->source->size);
+    if (!has_next || !upload->host_decompresses || next->offset != order.offset ||
+        next->file_bytes > order.size_max)
+        return piece_make(upload->piece, &order);
+    upload->next_piece = upload->piece;
+    upload->piece = next;
+    return 0;
+}
+
+/* So the link does not wait for the compression. */
+static void begin_next_piece(struct upload *upload, const struct file *file, int fd)
+{
+    const struct piece_order order = order_piece(upload, file, fd, upload->piece->file_bytes);
+
+    if (!upload->piece->is_list && order.size_max > 0 && order.pace.level > 0)
+        piece_begin(upload->next_piece, &order);
 }
 
 /* The first request has no bytes, because fleetd may have a part of the file from an earlier attempt. */
@@ -213,14 +258,8 @@ static int send_pieces(struct upload *upload, struct file *file, int fd, const s
     int r = 0;
 
     file->list_offset = file->source->size;
-    file->wanted = file->source->size > PIECE_SIZE || file->offset > 0 ? 0 : file->source->size;
+    file->missing = file->source->size > SMALL_FILE_MAX || file->offset > 0 ? 0 : file->source->size;
     while (r == 0) {
-        const bool is_list = file->list_offset < file->source->size;
-        const uint64_t offset = is_list ? file->list_offset : file->offset,
-                       rest = file->source->size - offset;
-        const size_t size = MIN(file->wanted, rest);
-        struct chunk_list list;
-
         if (file->restarts > RESTARTS_MAX)
             return err_set(err, -EIO, "fleetd has lost or damaged the file %u times: see its journal",
                            file->restarts);
@@ -228,14 +267,16 @@ static int send_pieces(struct upload *upload, struct file *file, int fd, const s
             (void)reserve(upload, NULL);
             upload->reserved_ms = now_ms();
         }
-        r = read_piece(upload, file, fd, offset, size, err);
-        if (r == 0)
-            r = check_unchanged(file, fd, before, err);
-        if (r == 0 && is_list)
-            chunks_cut(upload->piece, size, size == rest, &list);
-        if (r == 0)
-            r = send_piece(upload, file, is_list ? list.count * sizeof *list.items : size,
-                           is_list ? list.items : NULL, err);
+        r = make_piece(upload, file, fd);
+        if (r == -ENODATA)
+            return changed(file, err);
+        if (r < 0)
+            return err_set(err, -EIO, "cannot read %s: %s", file->source->path, strerror(-r));
+        r = check_unchanged(file, fd, before, err);
+        if (r < 0)
+            return r;
+        begin_next_piece(upload, file, fd);
+        r = send_piece(upload, file, err);
     }
     return r < 0 ? r : 0;
 }
@@ -254,6 +295,11 @@ static int send_file(struct upload *upload, struct file *file, struct err *err)
     if (fd < 0 || fstat(fd, &before) < 0)
         return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
     r = send_pieces(upload, file, fd, &before, err);
+    (void)piece_finish(upload->next_piece);
+    if (r < 0) { /* The next attempt may reach another host, or the link may have become slow. */
+        upload->host_decompresses = false;
+        upload->pace = (struct pace){0};
+    }
     if (r == -EEXIST && streq(ctl_api_reason(upload->ctl->api), API_REASON_WRONG_HASH)) {
         _cleanup_(freep) char *real = realpath(file->source->path, NULL);
         char hash[FILE_HASH_SIZE];
@@ -363,7 +409,8 @@ int store_upload(struct ctl *ctl, struct store_source *sources, size_t count, bo
     upload.reservation = json_pack("{s:o,s:b}", "files", list, "dryRun", dry_run);
     upload.files = xcalloc(count, sizeof *upload.files);
     upload.places = json_object();
-    upload.piece = xmalloc(PIECE_SIZE);
+    upload.piece = &upload.pieces[0];
+    upload.next_piece = &upload.pieces[1];
     for (size_t i = 0; i < count; i++) {
         upload.files[i].source = &sources[i];
         json_object_set_new(upload.places, sources[i].hash, json_integer((json_int_t)i));
@@ -376,8 +423,10 @@ int store_upload(struct ctl *ctl, struct store_source *sources, size_t count, bo
     progress_done(&upload.progress);
     what = describe(&upload);
     sent = size_format(upload.sent_bytes);
-    if (!dry_run && upload.sent_bytes < upload.bytes)
+    if (!dry_run && upload.sent_bytes + upload.saved_bytes < upload.bytes)
         print_error("Uploaded %s: sent %s, the host had the rest", what, sent);
+    else if (upload.sent_bytes < upload.bytes && upload.saved_bytes > 0)
+        print_error("Uploaded %s: sent %s, compressed", what, sent);
     else
         print_error(dry_run ? "Would upload %s" : "Uploaded %s", what);
     return 0;

@@ -11,6 +11,7 @@ FLEETCTL_TESTS = \
 	tests/unit/fleetctl/test-run-like \
 	tests/unit/fleetctl/test-setup-plan \
 	tests/unit/fleetctl/test-ssh \
+	tests/unit/fleetctl/test-upload \
 	tests/unit/fleetctl/test-url-verdict
 # They link the client, and nothing of fleetd.
 $(FLEETCTL_TESTS): private LDADD = $(FLEETCTL_LIBS) $(CMOCKA_LIBS)

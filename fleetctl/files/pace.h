@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses how the next piece of an upload travels, from what the earlier requests have taken. A slow link
+ * gets compressed pieces, and large ones, because it is idle for a round trip after each. A fast link gets
+ * the file as it is, because compression would take longer than it saves. Pure. */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* All zero is the state before the first request. */
+struct pace {
+    uint64_t bytes, link_ms; /* Sums over the latest requests. */
+    unsigned doublings;      /* Of a piece's size. */
+    unsigned barred;         /* So many of the highest levels, for which this computer was too slow. */
+    unsigned pieces_since;   /* That it was. */
+};
+
+struct pace_sample {
+    size_t bytes;         /* That have travelled. */
+    size_t file_bytes;    /* That they stand for. */
+    uint64_t took_ms;     /* From the request to its response. */
+    uint64_t host_ms;     /* The host's own part of that, which compression would not shorten. */
+    int level;            /* With which the piece was made. */
+    uint64_t compress_ms; /* To read and compress it. */
+};
+
+struct pace_choice {
+    int level;        /* Of zstd; 0: no compression. */
+    size_t bytes_max; /* That may travel in one request. */
+};
+
+void pace_add(struct pace *pace, const struct pace_sample *sample);
+struct pace_choice pace_choose(const struct pace *pace);
