@@ -7,30 +7,36 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import json
 import random
 import re
 import shlex
+import statistics
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 LAB = Path(__file__).resolve().parent.parent / "lab"
 sys.path[1:1] = [str(LAB), str(LAB / "harness")]
 
+from compose_project import Project  # type: ignore[import]  # noqa: E402
 from containers import Image, inside, podman, write_quadlet  # type: ignore[import]  # noqa: E402
 from files import MB, timed  # noqa: E402
-from fleet import Cluster  # type: ignore[import]  # noqa: E402
+from fleet import Cluster, install_names  # type: ignore[import]  # noqa: E402
 from lab import Lab, exit_on_signals  # type: ignore[import]  # noqa: E402
+from publishing import prepare as prepare_publishing  # type: ignore[import]  # noqa: E402
 from test_builds import Site, prepare, sent_bytes  # type: ignore[import]  # noqa: E402
 from test_ci import Shop  # type: ignore[import]  # noqa: E402
 from test_container_speed import compare, enable_quadlet  # type: ignore[import]  # noqa: E402
 from test_release_costs import WEB, received, release  # type: ignore[import]  # noqa: E402
 from testing import NotHere  # type: ignore[import]  # noqa: E402
 
-ROWS = ("container", "archive", "podman", "docker", "watch", "release")
+ROWS = ("container", "archive", "podman", "docker", "watch", "release", "daily")
 START_RATIO = 1.2
 RELEASE_RATIO = 1.2
 WATCH_S = 10
+DAILY_EXTRA_S = {1: 1.5, 3: 2.4}  # Beyond the floor, by the number of web servers.
 SENT_MAX = 5 * MB
 UNCHANGED_EXTRA_S = 1
 CLIENT_MAX_MB = 100
@@ -145,6 +151,60 @@ def from_ci(lab: Lab) -> bool:
     return max(ratios) <= RELEASE_RATIO
 
 
+def daily_application(cluster: Cluster) -> Project:
+    """No key changes a time or an order. The first host is the laptop, so the others must load each image."""
+    base = prepare(cluster)
+    for host in cluster.hosts:
+        install_names(host, cluster.build)
+        prepare_publishing(host)
+    after_migration: dict[str, Any] = {"build": ".", "depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+    project = Project(cluster, "shop", {
+        "db": {"image": base, "expose": [8080], "volumes": ["data:/data"]},
+        "migrate": {"build": ".", "command": ["true"], "depends_on": ["db"]},
+        "web": {**after_migration, "x-fleet": {"Publish": "http://shop.test 8080"}},
+        "worker": {**after_migration, "command": ["sh", "-c", "trap exit TERM; while :; do sleep 100 & wait; done"]},
+    }, volumes={"data": {}})
+    project.write("Dockerfile", f"FROM {base}\nCOPY page /www/index.html\n")
+    project.run(f"cd /root; fleetctl set service_network=10.96.0.0/16 && fleetctl add --now publish && "
+                f"fleetctl cordon {project.host.name}")
+    return project
+
+
+def daily(lab: Lab) -> bool:
+    """A release of one changed line in an application with a migration, a published web server, a worker and a database. The
+    floor is the builder alone, the migration, and the start and the watch of each web server. The worker starts meanwhile."""
+    cluster, is_met = Cluster(lab), True
+    cluster.start()
+    cluster.wait_voters(3)
+    project = daily_application(cluster)
+    laptop = project.host
+    build = "cd /root/shop; podman build -q --format=docker -t floor .; podman save -q floor >/var/tmp/floor.tar"
+
+    def release_page(page: str) -> float:
+        project.write("page", page)
+        took_s: float = timed(laptop, "cd /root/shop; FLEETCTL_BUILDER=podman fleetctl apply compose.yaml 2>/root/said "
+                                      "|| { cat /root/said; false; }")
+        assert laptop.run(["curl", "-sf", "-HHost:shop.test", cluster.hosts[1].ip]).stdout == page
+        return took_s
+
+    for replicas, extra_max_s in DAILY_EXTRA_S.items():
+        if replicas > 1:
+            project.file["services"]["web"]["deploy"] = {"replicas": replicas}
+        project.write("compose.yaml", json.dumps(project.file))
+        release_page(f"first of {replicas}")
+        floors, times = [], []
+        for number in range(3):
+            project.write("page", f"floor {number} of {replicas}")
+            floors.append(timed(laptop, build + "; podman run --rm floor true" * (1 + replicas)) + replicas * WATCH_S)
+            laptop.run(["rm", "/var/tmp/floor.tar"])
+            times.append(release_page(f"release {number} of {replicas}"))
+        floor_s, took_s = statistics.median(floors), statistics.median(times)
+        print(f"       a daily release, replicas: {replicas}: {took_s:.1f} s; the build, the save, the starts and the watch "
+              f"{floor_s:.1f} s; {took_s - floor_s:.1f} s beyond them", flush=True)
+        is_met &= took_s - floor_s <= extra_max_s
+    return is_met
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/bench releases", description=__doc__)
     parser.add_argument("--build", type=Path, required=True)
@@ -153,7 +213,7 @@ def main() -> int:
     parser.add_argument("--image-size", type=int, default=500, help="of the built image, in MB (default: 500)")
     options = parser.parse_args()
     exit_on_signals()
-    missed, others = [], [row for row in options.rows if row != "release"]
+    missed, others = [], [row for row in options.rows if row not in ("release", "daily")]
     if others:
         with Lab(3, build=options.build.resolve()) as lab:
             cluster = Cluster(lab)
@@ -170,6 +230,9 @@ def main() -> int:
     if "release" in options.rows:
         with Lab(2, build=options.build.resolve()) as lab:
             missed += [] if from_ci(lab) else ["release"]
+    if "daily" in options.rows:
+        with Lab(3, build=options.build.resolve()) as lab:
+            missed += [] if daily(lab) else ["daily"]
     if missed:
         print(f"MISSED: {', '.join(missed)}")
     return 1 if missed else 0
