@@ -94,7 +94,8 @@ static void arm_timer(struct daemon *daemon)
 
 /* libuv runs timers before it reads from connections. If fleetd was busy, or stood still, for a moment, the
  * heartbeat of a host whose deadline has come may be waiting to be read. So the loop turns once more before
- * the deadline counts, and again if fleetd stood still during that turn. */
+ * the deadline counts, and again if fleetd stood still during that turn. on_prepare() starts the timer for
+ * that turn: if this callback did, libuv 1.44 would run it again before it reads. */
 static void on_timer(uv_timer_t *timer)
 {
     struct daemon *daemon = timer->data;
@@ -103,7 +104,6 @@ static void on_timer(uv_timer_t *timer)
     if (daemon->reads == 0 || (daemon->reads < READS_MAX && now - daemon->reads_since_ms > TURN_MS)) {
         daemon->reads++;
         daemon->reads_since_ms = now;
-        uv_timer_start(timer, on_timer, 0, 0);
         return;
     }
     daemon->reads = 0;

@@ -75,8 +75,9 @@ paths:
       summary: Send several requests in one round trip
       description: >-
         The contacted host runs the requests one after the other, each with the caller's identity and the bundle's headers, and checks the
-        role for each. The first request always gets its response. The list of responses ends early after a status 429 or from 500 on, if
-        the host has no leader, at timeoutMs, or at 1 MiB. The first request without a response may have begun, so send changes alone.
+        role for each. The list of responses ends early after a status 429 or from 500 on, if the host has no leader, at timeoutMs, at 1 MiB,
+        or at the client's limit for unread responses. It always has the first response; if that alone exceeds the client's limit, the bundle
+        is refused as its request would be. The first request without a response may have begun, so send changes alone.
         Since 3.3.0 on the contacted host; the leader may be older.
       x-role: viewer
       x-scheduler: true

@@ -709,6 +709,14 @@ static void log_round_trip(struct ctl_api *api, const struct call *call, size_t 
 
 /* ---- bundles ---- */
 
+/* The bundle itself has failed. A busy host or proxy says nothing of later bundles. The wanted requests are
+ * given up, so that they do not meet the same trouble with each call. */
+static void note_failed_bundle(struct ctl_api *api)
+{
+    api->bundles = api->status == 429 || api->status >= 500 ? BUNDLES_UNTRIED : BUNDLES_ABSENT;
+    expected_receive(&api->expected, NULL, now_ms());
+}
+
 /* Sends the call and the expected requests. Returns 1 with the call's response, or 0 if it must go alone. */
 static int send_bundle(struct ctl_api *api, const struct call *call, const struct expected_request *request,
                        struct err *err)
@@ -733,7 +741,7 @@ static int send_bundle(struct ctl_api *api, const struct call *call, const struc
     first = json_array_get(responses, 0);
     if (ctl_api_count(first, "status") == 0) {
         log_round_trip(api, &bundle, 0);
-        api->bundles = BUNDLES_ABSENT;
+        note_failed_bundle(api);
         return 0;
     }
     api->bundles = BUNDLES_WORK;

@@ -16,7 +16,9 @@
 #include "protocol/api_headers.h"
 #include "protocol/bundle.h"
 
-#define JSON_TYPE "application/json"
+#define JSON_TYPE  "application/json"
+#define REPLY_HEAD "{\"responses\":["
+#define REPLY_TAIL "]}"
 
 struct part {
     const char *method; /* Static. */
@@ -34,7 +36,8 @@ struct bundle {
     bool has_trouble;        /* Further requests would fail in the same way, or take as long. */
     struct strbuf responses; /* JSON objects, with commas between them. */
     uint64_t deadline_ms;    /* On the loop's clock. */
-    uv_timer_t timer;        /* For the next step, and for the deadline. */
+    uv_timer_t timer;        /* For the deadline. */
+    uv_idle_t idle;          /* For the next step. */
     struct bundle *prev, *next;
 };
 
@@ -134,6 +137,13 @@ static void on_closed(uv_handle_t *handle)
     bundle_free(handle->data);
 }
 
+static void on_idle_closed(uv_handle_t *handle)
+{
+    struct bundle *bundle = handle->data;
+
+    uv_close((uv_handle_t *)&bundle->timer, on_closed);
+}
+
 static void bundle_close(struct bundle *bundle)
 {
     struct bundles *bundles = bundle->bundles;
@@ -141,12 +151,13 @@ static void bundle_close(struct bundle *bundle)
     DL_DELETE(bundles->open, bundle);
     if (bundle->awaits_current)
         bundles->callbacks->gone(&bundle->current, bundles->data);
-    uv_close((uv_handle_t *)&bundle->timer, on_closed);
+    uv_timer_stop(&bundle->timer);
+    uv_close((uv_handle_t *)&bundle->idle, on_idle_closed);
 }
 
 static void respond(struct bundle *bundle)
 {
-    _cleanup_(freep) char *body = xasprintf("{\"responses\":[%s]}", bundle->responses.text);
+    _cleanup_(freep) char *body = xasprintf(REPLY_HEAD "%s" REPLY_TAIL, bundle->responses.text);
     struct http_request *request = bundle->request;
 
     bundle_close(bundle);
@@ -164,10 +175,26 @@ void bundles_client_gone(struct bundles *bundles, const struct http_request *req
 
 /* ---- one request after the other ---- */
 
-static void on_timer(uv_timer_t *timer);
+static void on_idle(uv_idle_t *idle);
+
+/* Returns false if the client's budget has no space for the response. The first one is kept all the same, so
+ * that http_reply() refuses the bundle as it would refuse that request alone. */
+static bool collect(struct bundle *bundle, const json_t *response)
+{
+    _cleanup_(strbuf_done) struct strbuf item = {0};
+    bool fits;
+
+    strbuf_add(&item, bundle->answered > 0 ? "," : "");
+    http_json_append(&item, response);
+    fits = http_reserve_response(bundle->request,
+                                 strlen(REPLY_HEAD REPLY_TAIL) + bundle->responses.size + item.size);
+    if (fits || bundle->answered == 0)
+        strbuf_add_bytes(&bundle->responses, item.text, item.size);
+    return fits;
+}
 
 /* The router is at work, so the next request must wait for the loop. That also gives other clients their
- * turn. */
+ * turn. A timer would not: libuv 1.44 runs one that its own callback starts with 0 before it polls. */
 static void on_response(struct http_request *current, unsigned status, const void *body, size_t size)
 {
     struct bundle *bundle = CONTAINER_OF(current, struct bundle, current);
@@ -176,12 +203,10 @@ static void on_response(struct http_request *current, unsigned status, const voi
 
     http_json_set_count(response, "status", status);
     http_json_set_text(response, "body", text);
-    strbuf_add(&bundle->responses, bundle->answered > 0 ? "," : "");
-    http_json_append(&bundle->responses, response);
+    bundle->has_trouble = !collect(bundle, response) || status == 429 || status >= 500;
     bundle->answered++;
     bundle->awaits_current = false;
-    bundle->has_trouble = status == 429 || status >= 500;
-    uv_timer_start(&bundle->timer, on_timer, 0, 0);
+    uv_idle_start(&bundle->idle, on_idle);
 }
 
 static void begin_next(struct bundle *bundle)
@@ -212,20 +237,26 @@ static bool may_go_on(const struct bundle *bundle)
         return false;
     if (uv_now(bundles->loop) >= bundle->deadline_ms || bundle->responses.size >= BUNDLE_RESPONSE_BYTES)
         return false;
-    return bundles->callbacks->has_leader(bundles->data) &&
-           http_reserve_response(bundle->request, bundle->responses.size);
+    return bundles->callbacks->has_leader(bundles->data);
+}
+
+static void on_idle(uv_idle_t *idle)
+{
+    struct bundle *bundle = idle->data;
+
+    uv_idle_stop(idle);
+    if (may_go_on(bundle))
+        begin_next(bundle);
+    else
+        respond(bundle);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
     struct bundle *bundle = timer->data;
 
-    if (bundle->awaits_current || !may_go_on(bundle)) {
+    if (bundle->answered > 0) /* The first request has no deadline. */
         respond(bundle);
-        return;
-    }
-    uv_timer_start(timer, on_timer, bundle->deadline_ms - uv_now(timer->loop), 0);
-    begin_next(bundle);
 }
 
 static void refuse(struct http_request *request, unsigned status, const char *text)
@@ -255,7 +286,9 @@ void bundles_request(struct bundles *bundles, struct http_request *request)
         return;
     }
     uv_timer_init(bundles->loop, &bundle->timer);
-    bundle->timer.data = bundle;
+    uv_idle_init(bundles->loop, &bundle->idle);
+    bundle->timer.data = bundle->idle.data = bundle;
+    uv_timer_start(&bundle->timer, on_timer, bundle->deadline_ms - uv_now(bundles->loop), 0);
     DL_APPEND(bundles->open, bundle);
     begin_next(TAKE_PTR(bundle));
 }

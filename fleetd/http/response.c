@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/str.h"
 #include "fleetd/http/json.h"
 
 #define RETRY_AFTER_S "1"
@@ -142,6 +143,19 @@ bool http_reserve_response(struct http_request *request, size_t size)
     return claim_response(CONTAINER_OF(request, struct exchange, request), size, &(struct err){0}) >= 0;
 }
 
+/* Status 429 promises that a request has had no effect, and this one has run. */
+static void withhold_response(struct exchange *p, const char *why)
+{
+    _cleanup_(freep) char *text = NULL;
+
+    if (streq(p->request.method, "GET") || p->request.caller->role == PKI_ROLE_VIEWER) {
+        http_set_error(p, MHD_HTTP_TOO_MANY_REQUESTS, why);
+        return;
+    }
+    text = xasprintf("the request may have been applied, but its response is too large at present: %s", why);
+    http_set_error(p, MHD_HTTP_GATEWAY_TIMEOUT, text);
+}
+
 static void reply_to_client(struct exchange *p, unsigned status, const char *content_type, const void *body,
                             size_t size)
 {
@@ -149,7 +163,7 @@ static void reply_to_client(struct exchange *p, unsigned status, const char *con
 
     assert(p->state == REQUEST_HANDED);
     if (claim_response(p, size, &err) < 0)
-        http_set_error(p, MHD_HTTP_TOO_MANY_REQUESTS, err.text);
+        withhold_response(p, err.text);
     else
         http_set_response(p, status, content_type, body, size);
     if (p->in_handler)

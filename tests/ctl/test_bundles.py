@@ -8,8 +8,10 @@ from fake_fleetd import Json
 from test_laptop import other_host
 from test_problems import FAILED, four_replicas, problems
 from test_remote import SERVICE, Ssh
+from test_rollouts import WEB, applies, failed, has_journal, rollout
 
 TUNNEL = "--tunnel=gate"
+BUSY: list[Json] = [{"status": status, "raw": b"<html>"} for status in (429, 502, 504)]  # From a reverse proxy.
 
 
 def troubled_cluster(b: Bench) -> None:
@@ -29,7 +31,7 @@ def test_bundles_carry_all_of_status(b: Bench) -> None:
 def test_bundles_are_tried_once_if_they_do_not_work(b: Bench) -> None:
     env = Ssh(b).env
     responses: list[Json] = [{"status": 404, "message": ""}, {"status": 403, "message": "no role"}, {"raw": b"<html>"},
-                             {"json": {"responses": []}}, {"json": {"responses": [7]}}]
+                             {"json": {"responses": []}}, {"json": {"responses": [7]}}, {"status": 413, "raw": b"<html>"}, *BUSY]
     for response in responses:
         b.fake.reset()
         troubled_cluster(b)
@@ -37,6 +39,36 @@ def test_bundles_are_tried_once_if_they_do_not_work(b: Bench) -> None:
         b.fake.on("POST", "/bundle", **response)
         assert b.run(TUNNEL, "status", env=env) == b.run("status"), response
         assert len(b.fake.requests("POST", "/bundle")) == 1, response
+
+
+def test_bundles_are_tried_again_only_after_a_busy_host_or_proxy(b: Bench) -> None:
+    env = Ssh(b).env
+    for response in (*BUSY, {"status": 404, "message": ""}):
+        b.fake.reset()
+        applies(b, WEB, 5)
+        b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 5, "done"))
+        b.fake.has_bundles = False
+        b.fake.on("POST", "/bundle", **response)
+        b.expect([TUNNEL, "apply", WEB], 0, ["rolled out (revision 5)"], "", env=env)
+        assert (len(b.fake.requests("POST", "/bundle")) > 1) == (response in BUSY), (response, b.fake.log)
+
+
+def test_bundles_hide_no_failed_rollout(b: Bench) -> None:
+    """It fails while the command waits for it, or has been rolled back by then."""
+    env, why = Ssh(b).env, {"reason": "web@1.service: exit-code", "failed": failed("web@1.service")}
+    history = [rollout(WEB, 4, "done"), rollout(WEB, 5, "failed", **why), rollout(WEB, 6, "done", hash="hash4")]
+    for end in (rollout(WEB, 5, "paused", **why), history[1], history[2]):
+        said = []
+        for options in ([], [TUNNEL]):
+            b.fake.reset()
+            applies(b, WEB, 5)
+            has_journal(b, "web@1.service", "no such file")
+            b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": history[:end["revision"] - 3]})
+            b.fake.on("GET", f"/rollouts/{WEB}", call=lambda _, end=end: end if len(b.fake.requests("POST", "/wait")) > 1
+                      else rollout(WEB, 5, "running"))
+            said.append(b.expect([*options, "apply", WEB], 1, ["no such file"], ["exit-code"], env=env))
+        assert "rolled out" not in said[1][1] and said[0][1] == said[1][1], said
+        assert any(bundle[0].endswith("/wait") and "/rollouts/" in bundle[1] for bundle in b.fake.bundles), b.fake.bundles
 
 
 def test_bundles_leave_each_error_to_its_request(b: Bench) -> None:

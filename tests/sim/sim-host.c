@@ -296,6 +296,12 @@ void http_reply(struct http_request *http, unsigned status, const char *content_
     answer(request, request->host->dead ? 0 : status);
 }
 
+/* A simulated client reads each response at once. */
+bool http_reserve_response(struct http_request *request, size_t size)
+{
+    return true;
+}
+
 uint64_t http_server_answered(const struct http_server *server, unsigned status)
 {
     return 0;

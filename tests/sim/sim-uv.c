@@ -36,6 +36,7 @@ struct sim_due {
 };
 
 static uint64_t timer_order;
+static const struct sim_handle *firing; /* The timer whose callback runs. */
 
 static struct sim_handle *of(const void *handle)
 {
@@ -94,6 +95,9 @@ int uv_timer_start(uv_timer_t *timer, uv_timer_cb cb, uint64_t timeout, uint64_t
 {
     struct sim_handle *own = of(timer);
 
+    if (own == firing && timeout == 0)
+        sim_fail("%s: a timer restarts itself with 0, so libuv 1.44 would run it again without polling",
+                 host_of(timer->loop)->name);
     own->cb.timer = cb;
     own->repeat_ms = repeat;
     set_due(host_of(timer->loop), own, timeout);
@@ -252,6 +256,8 @@ void uv_close(uv_handle_t *handle, uv_close_cb cb)
     DL_DELETE(host->handles, own);
     if (own->type == UV_TIMER)
         unset_due(host, own);
+    if (firing == own)
+        firing = NULL;
     if (host->idle == own)
         host->idle = NULL;
     if (host->prepare == own)
@@ -331,7 +337,9 @@ static void on_wake(void *data, bool lost)
             set_due(host, own, own->repeat_ms);
         else
             unset_due(host, own);
+        firing = own;
         own->cb.timer((uv_timer_t *)own->handle);
+        firing = NULL;
     }
 }
 

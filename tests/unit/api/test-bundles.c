@@ -15,6 +15,7 @@
 #include "fleetd/api/api.h"
 #include "fleetd/api/bundles.h"
 #include "fleetd/http/json.h"
+#include "fleetd/http/server_state.h"
 #include "protocol/bundle.h"
 
 #define GET(path)        "{\"method\":\"GET\",\"path\":\"/fleet/v1/" path "\"}"
@@ -27,20 +28,27 @@ struct world {
     struct http_server *server;
     struct bundles bundles;
     int client;
+    struct access_caller caller;
+    unsigned status; /* Of the bundle itself. */
     bool has_leader;
     struct http_request *held; /* The router has not responded to it. */
     struct strbuf routed;
     unsigned gone_count;
+    uv_check_t check;
+    bool has_polled; /* Since the latest request. */
 };
 
 static void route(struct http_request *part, void *data)
 {
     struct world *world = data;
     const char *name = part->path + strlen("/fleet/v1/");
-    _cleanup_(freep) char *body = xasprintf("%*s", streq(name, "large") ? (int)BUNDLE_RESPONSE_BYTES : 0, "");
+    const char *size = str_has_prefix(name, "bytes/") ? name + strlen("bytes/") : "0";
+    _cleanup_(freep) char *body = xasprintf("%*s", (int)strtoul(size, NULL, 10), "");
 
     assert_null(world->held);
-    assert_int_equal(part->caller->role, PKI_ROLE_VIEWER);
+    assert_true(world->has_polled);
+    world->has_polled = false;
+    assert_int_equal(part->caller->role, world->caller.role);
     assert_string_equal(part->caller->name, "laptop");
     strbuf_addf(&world->routed, "%s %s", part->method, name);
     for (size_t i = 0; i < part->query_count; i++)
@@ -81,19 +89,27 @@ static void on_closed(void *data)
 {
 }
 
-static void begin(struct world *world, const char *headers, const char *body)
+static void on_check(uv_check_t *check)
+{
+    ((struct world *)check->data)->has_polled = true;
+}
+
+static void begin_as(struct world *world, enum pki_role role, const char *headers, const char *body)
 {
     static const struct http_callbacks http = {.on_request = on_request, .on_gone = on_gone};
     static const struct bundle_callbacks router = {
         .request = route, .gone = forget, .has_leader = has_leader};
-    const struct peer peer = {.text = "test", .caller = {.role = PKI_ROLE_VIEWER, .name = "laptop"}};
+    const struct peer peer = {.text = "test", .caller = {.role = role, .name = "laptop"}};
     _cleanup_(freep) char *text = xasprintf(
         "POST /fleet/v1/bundle HTTP/1.1\r\nHost: a\r\nConnection: close\r\n%sContent-Length: %zu\r\n\r\n%s",
         headers, strlen(body), body);
     int ends[2];
 
-    *world = (struct world){.has_leader = true};
+    *world =
+        (struct world){.caller = peer.caller, .has_leader = true, .check.data = world, .has_polled = true};
     assert_int_equal(uv_loop_init(&world->loop), 0);
+    uv_check_init(&world->loop, &world->check);
+    uv_check_start(&world->check, on_check);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
     world->bundles = (struct bundles){.loop = &world->loop, .callbacks = &router, .data = world};
     world->server = http_server_new(&world->loop, NULL, &http, world);
@@ -102,8 +118,14 @@ static void begin(struct world *world, const char *headers, const char *body)
     assert_int_equal(file_write_all(world->client, text, strlen(text)), 0);
 }
 
+static void begin(struct world *world, const char *headers, const char *body)
+{
+    begin_as(world, PKI_ROLE_VIEWER, headers, body);
+}
+
 static void end(struct world *world)
 {
+    uv_close((uv_handle_t *)&world->check, NULL);
     closep(&world->client);
     http_server_close(world->server, on_closed, NULL);
     uv_run(&world->loop, UV_RUN_DEFAULT);
@@ -138,6 +160,7 @@ static char *read_outcome(struct world *world)
     body = json_loads(strstr(response.text, "\r\n\r\n"), 0, NULL);
     json_array_foreach (json_object_get(body, "responses"), index, item)
         strbuf_addf(&outcome, "%d ", (int)json_integer_value(json_object_get(item, "status")));
+    world->status = (unsigned)strtoul(response.text + strlen("HTTP/1.1"), NULL, 10);
     strbuf_add(&outcome, json_string_value(json_object_get(json_object_get(body, "error"), "message")) ?: "");
     return strbuf_take(&outcome);
 }
@@ -202,7 +225,7 @@ static void test_requests_run_in_turn_until_trouble(void **state)
         {BUNDLE(GET("503") "," GET("a")), "GET 503;", "503 "},
         {BUNDLE(GET("a") "," GET("429") "," GET("b")), "GET a;GET 429;", "200 429 "},
         {BUNDLE(GET("election") "," GET("a")), "GET election;", "200 "},
-        {BUNDLE(GET("large") "," GET("a")), "GET large;", "200 "},
+        {BUNDLE(GET("bytes/1048576") "," GET("a")), "GET bytes/1048576;", "200 "},
         {"{\"timeoutMs\":0,\"requests\":[" GET("a") "," GET("b") "]}", "GET a;", "200 "},
         {"{\"timeoutMs\":2000,\"requests\":[" GET("a") "," GET("slow") "," GET("b") "]}", "GET a;GET slow;",
          "200 "},
@@ -212,6 +235,50 @@ static void test_requests_run_in_turn_until_trouble(void **state)
         check("", rows[i][0], rows[i][1], rows[i][2]);
     check("Origin: http://a\r\n", BUNDLE(GET("a") "," POST("b")), "GET a from a page;POST b from a page;",
           "200 200 ");
+}
+
+/* The client's other connections leave it 50,000 bytes. */
+static void test_a_budget_takes_back_no_response(void **state)
+{
+    static const struct {
+        enum pki_role role;
+        const char *body, *routed;
+        unsigned status;
+        const char *outcome;
+    } rows[] = {
+        {PKI_ROLE_VIEWER,
+         BUNDLE(GET("bytes/20000") "," GET("bytes/20000") "," GET("bytes/20000") "," GET("a")),
+         "GET bytes/20000;GET bytes/20000;GET bytes/20000;", 200, "200 200 "},
+        {PKI_ROLE_RELEASER, BUNDLE(POST("204") "," GET("bytes/60000")), "POST 204;GET bytes/60000;", 200,
+         "204 "},
+        /* The last byte of the budget, and one more. */
+        {PKI_ROLE_VIEWER, BUNDLE(GET("a") "," GET("bytes/49945")), "GET a;GET bytes/49945;", 200, "200 200 "},
+        {PKI_ROLE_VIEWER, BUNDLE(GET("a") "," GET("bytes/49946")), "GET a;GET bytes/49946;", 200, "200 "},
+        {PKI_ROLE_VIEWER, BUNDLE(GET("bytes/60000") "," GET("a")), "GET bytes/60000;", 429, "too many bytes"},
+        {PKI_ROLE_RELEASER, BUNDLE(POST("bytes/60000") "," GET("a")), "POST bytes/60000;", 504,
+         "the request may have been applied"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *outcome = NULL;
+        struct quota_claim others = {0};
+        struct quota_client client;
+        struct world world;
+
+        begin_as(&world, rows[i].role, "", rows[i].body);
+        client = quota_client_of(&world.caller, "test", NULL);
+        assert_int_equal(quota_take(&world.server->quota, QUOTA_RESPONSE_BYTES, "", &client,
+                                    quota_limit(QUOTA_RESPONSE_BYTES)->client - 50000, &others, NULL),
+                         0);
+        outcome = read_outcome(&world);
+        if (world.status != rows[i].status ||
+            !(world.status == 200 ? streq(outcome, rows[i].outcome)
+                                  : str_has_prefix(outcome, rows[i].outcome)))
+            fail_msg("row %zu: %u: %s", i, world.status, outcome);
+        assert_string_equal(world.routed.text, rows[i].routed);
+        quota_release(&others);
+        end(&world);
+    }
 }
 
 static void wait_until_held(struct world *world)
@@ -261,6 +328,7 @@ int main(void)
         cmocka_unit_test(test_bad_bundles_run_nothing),
         cmocka_unit_test(test_only_the_routers_requests_fit),
         cmocka_unit_test(test_requests_run_in_turn_until_trouble),
+        cmocka_unit_test(test_a_budget_takes_back_no_response),
         cmocka_unit_test(test_the_first_request_has_no_deadline),
         cmocka_unit_test(test_the_end_of_client_or_server_cancels_the_request),
     };
