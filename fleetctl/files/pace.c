@@ -3,7 +3,6 @@
 
 #include "fleetctl/files/pace.h"
 
-#include <stdbool.h>
 #include <sys/param.h>
 
 #include "base/cleanup.h"
@@ -30,7 +29,7 @@ static uint64_t bytes_per_ms(const struct pace *pace)
 
 static size_t piece_size(const struct pace *pace)
 {
-    return MIN(PIECE_LEAST << pace->doublings, UPLOAD_BYTES_MAX);
+    return pace->is_limited ? PIECE_LEAST : MIN(PIECE_LEAST << pace->doublings, UPLOAD_BYTES_MAX);
 }
 
 static void adapt_size(struct pace *pace, const struct pace_sample *sample)
@@ -78,4 +77,15 @@ struct pace_choice pace_choose(const struct pace *pace)
         row++;
     return (struct pace_choice){.level = levels[row].level,
                                 .bytes_max = row > 0 ? piece_size(pace) : PIECE_LEAST};
+}
+
+bool pace_limit(struct pace *pace, size_t bytes)
+{
+    pace->is_limited = true;
+    return bytes > PIECE_LEAST;
+}
+
+void pace_forget(struct pace *pace)
+{
+    *pace = (struct pace){.is_limited = pace->is_limited};
 }

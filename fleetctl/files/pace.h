@@ -4,6 +4,7 @@
  * the file as it is, because compression would take longer than it saves. Pure. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,6 +14,7 @@ struct pace {
     unsigned doublings;      /* Of a piece's size. */
     unsigned barred;         /* So many of the highest levels, for which this computer was too slow. */
     unsigned pieces_since;   /* That it was. */
+    bool is_limited;         /* A large piece was refused, so pieces do not grow. */
 };
 
 struct pace_sample {
@@ -31,3 +33,10 @@ struct pace_choice {
 
 void pace_add(struct pace *pace, const struct pace_sample *sample);
 struct pace_choice pace_choose(const struct pace *pace);
+
+/* A request with so many bytes was too large, as for a reverse proxy. Returns whether the next pieces are
+ * smaller. They then have the size that versions before 3.3.0 send. */
+bool pace_limit(struct pace *pace, size_t bytes);
+
+/* Forgets the measurements, but not the limit. */
+void pace_forget(struct pace *pace);

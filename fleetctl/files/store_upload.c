@@ -73,6 +73,13 @@ static void upload_done(struct upload *upload)
     json_decref(upload->state);
 }
 
+/* After any failed request. The next one may reach another host, or the link may have become slow. */
+static void forget_host(struct upload *upload)
+{
+    upload->host_decompresses = false;
+    pace_forget(&upload->pace);
+}
+
 /* ---- reservations ---- */
 
 static int reserve(struct upload *upload, struct err *err)
@@ -80,8 +87,10 @@ static int reserve(struct upload *upload, struct err *err)
     json_t *state = NULL;
     const int r = ctl_api_call(upload->ctl->api, "POST", "file-store", upload->reservation, 0, &state, err);
 
-    if (r < 0)
+    if (r < 0) {
+        forget_host(upload);
         return r;
+    }
     json_decref(upload->state);
     upload->state = state;
     upload->reserved_ms = now_ms();
@@ -211,6 +220,8 @@ static int send_piece(struct upload *upload, struct file *file, struct err *err)
                                    &(struct ctl_api_bytes){piece->bytes, piece->size, &received},
                                    PIECE_EXTRA_MS, &reply, err);
 
+    if (r == -EINVAL && ctl_api_status(upload->ctl->api) == 413 && pace_limit(&upload->pace, piece->size))
+        return -EAGAIN;
     return r < 0 ? r : take_reply(upload, file, reply, now_ms() - begin_ms, err);
 }
 
@@ -296,10 +307,8 @@ static int send_file(struct upload *upload, struct file *file, struct err *err)
         return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
     r = send_pieces(upload, file, fd, &before, err);
     (void)piece_finish(upload->next_piece);
-    if (r < 0) { /* The next attempt may reach another host, or the link may have become slow. */
-        upload->host_decompresses = false;
-        upload->pace = (struct pace){0};
-    }
+    if (r < 0)
+        forget_host(upload);
     if (r == -EEXIST && streq(ctl_api_reason(upload->ctl->api), API_REASON_WRONG_HASH)) {
         _cleanup_(freep) char *real = realpath(file->source->path, NULL);
         char hash[FILE_HASH_SIZE];

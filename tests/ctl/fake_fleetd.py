@@ -63,6 +63,7 @@ class FakeServer(socketserver.ThreadingMixIn, socketserver.BaseServer):
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     server: FakeServer
+    piece: bytes  # What follows the line of JSON.
 
     def log_message(self, *args: object) -> None:
         pass
@@ -92,7 +93,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path = urllib.parse.unquote(url.path)
         query = dict(urllib.parse.parse_qsl(url.query))
         fake = self.server.fake
-        obj = json.loads(body.partition(b"\n")[0] if path.endswith("/pipe") else body) if body else None
+        if path.endswith(("/pipe", "/uploads")):
+            body, _, self.piece = body.partition(b"\n")
+        obj = json.loads(body) if body else None
         path = path[len(PREFIX):] if path.startswith(PREFIX) else "?" + path
         if path == "/bundle" and fake.has_bundles:
             return self.bundle(obj)
@@ -136,6 +139,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
         elif "call" in rule:  # With what is in the body.
             self.reply(200, rule["call"](rule["body"]))
+        elif "handle" in rule:  # It responds by itself.
+            rule["handle"](self, rule["body"])
         elif "raw" in rule:
             self.reply(rule.get("status", 200), raw=rule["raw"])
         elif "message" in rule:

@@ -77,6 +77,7 @@ import test_slips
 import test_top
 import test_unit_files
 import test_update_decisions
+import test_uploads
 import test_urls
 from bench import Bench, Skip
 from fake_fleetd import Json
@@ -1487,7 +1488,7 @@ def main() -> int:
                test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions,
                test_compose_apply, test_compose_edits, test_compose_messages, test_convert_running, test_laptop, test_restore_plan,
                test_compose_forms, test_compose_reach, test_logs, test_releases, test_restore_points, test_update_decisions,
-               test_urls, test_bundles)
+               test_urls, test_bundles, test_uploads)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):
