@@ -227,6 +227,16 @@ void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry
                 });
 }
 
+/* Whether the job has ended elsewhere, by the late report of a machine that was given up, and the registry
+ * knows nothing of the second run on this one. */
+static bool is_overtaken(const struct registry_unit *unit, const struct host *host, uint64_t generation)
+{
+    for (size_t i = 0; i < unit->runs.count; i++)
+        if (streq(unit->runs.items[i].machine_id, host->id) && unit->runs.items[i].generation >= generation)
+            return false;
+    return unit->runs.finished != RUN_NONE && generation >= unit->runs.launch;
+}
+
 struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, const struct host *host,
                                            size_t *ret_count)
 {
@@ -236,8 +246,10 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
-        if (unit == NULL || !streq(unit->target, host->id) || !scheduler_is_job_running(scheduler, unit) ||
+        if (unit == NULL || !scheduler_is_job(unit) || !copy_may_run(&entry->report) ||
             !copy_has_run(&entry->report))
+            continue;
+        if (!streq(unit->target, host->id) && !is_overtaken(unit, host, entry->report.generation))
             continue;
         GROW(jobs, capacity, count + 1);
         jobs[count++] =

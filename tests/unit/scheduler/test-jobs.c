@@ -369,6 +369,31 @@ static void a_reboot_interrupts_a_job_that_has_moved_on(void **state)
     world_done(&w);
 }
 
+/* The first machine was given up, and is back with its success. */
+static void a_reboot_interrupts_a_second_run_of_a_job_that_has_succeeded(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    falls_silent(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, "job.service"), "b");
+    item_of(machine_of(&w, "b"), "job.service")->run = 7;
+    reports(&w, "b", "job.service", "activating");
+    loses_power(&w, "b");
+    opens_session(&w, "a");
+    job_ends(&w, "a", "job.service", SUCCEEDED);
+    assert_int_equal(job_of(&w)->runs.finished, RUN_SUCCEEDED);
+    assert_int_equal(job_of(&w)->runs.count, 1);
+    opens_session(&w, "b");
+    assert_int_equal(job_of(&w)->runs.count, 2);
+    assert_int_equal(registry_last_run(job_of(&w))->result, RUN_INTERRUPTED);
+    assert_string_equal(registry_last_run(job_of(&w))->machine_id, machine_of(&w, "b")->id);
+    assert_string_equal(outcome_of(&w, "job.service"), "finished");
+    assert_string_equal(reason_of(&w, "job.service"), "succeeded on host-a");
+    world_done(&w);
+}
+
 /* Nobody has told the next leader that the job was running. */
 static void a_reboot_interrupts_a_job_under_a_new_leader(void **state)
 {
@@ -780,6 +805,7 @@ int main(void)
         cmocka_unit_test(a_job_of_a_lost_machine_was_interrupted),
         cmocka_unit_test(a_reboot_interrupts_a_job),
         cmocka_unit_test(a_reboot_interrupts_a_job_that_has_moved_on),
+        cmocka_unit_test(a_reboot_interrupts_a_second_run_of_a_job_that_has_succeeded),
         cmocka_unit_test(a_reboot_interrupts_a_job_under_a_new_leader),
         cmocka_unit_test(a_second_reboot_interrupts_a_job_again),
         cmocka_unit_test(a_run_that_ends_without_fleetd_is_told_once),
