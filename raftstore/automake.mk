@@ -94,6 +94,8 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/releases/upgrade.c \
 	raftstore/registry/releases/verdict.c raftstore/registry/releases/verdict.h \
 	raftstore/registry/restore_points/beginning.c \
+	raftstore/registry/restore_points/failures.c \
+	raftstore/registry/restore_points/failures.h \
 	raftstore/registry/restore_points/leaks.c \
 	raftstore/registry/restore_points/needed.c \
 	raftstore/registry/restore_points/parts.c \

@@ -11,8 +11,7 @@
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/urls/responses.h"
 #include "raftstore/registry/replicas.h"
-#include "raftstore/registry/timer_instances.h"
-#include "units/name.h"
+#include "raftstore/registry/restore_points/failures.h"
 
 #define JOB_MAX_MS (60 * 60000u) /* Beyond its own TimeoutStartSec=, if it has one. */
 
@@ -165,20 +164,24 @@ const char *point_starting_unit(const struct scheduler *scheduler, const struct 
 
 /* ---- the trial ---- */
 
-static enum trial_verdict judge_job(const struct registry_unit *job, uint64_t age_ms, struct err *why)
+static enum trial_verdict explain_failed_job(const struct registry_unit *job, struct err *why)
+{
+    const struct registry_run *run = registry_last_run(job);
+
+    (void)err_set(why, -EIO, "the job %s has failed: %s", job->name,
+                  run != NULL && run->reason[0] != '\0' ? run->reason
+                                                        : run_result_to_string(job->runs.finished));
+    return TRIAL_FAILED;
+}
+
+/* For a job that has not failed. */
+static enum trial_verdict await_job(const struct registry_unit *job, uint64_t age_ms, struct err *why)
 {
     const struct time_to_serve *time = &job->requirements->time_to_serve;
-    const struct registry_run *run = registry_last_run(job);
     _cleanup_(freep) char *age = duration_format(age_ms / 1000 * 1000);
 
     if (job->runs.finished == RUN_SUCCEEDED)
         return TRIAL_PASSED;
-    if (job->runs.finished != RUN_NONE) {
-        (void)err_set(why, -EIO, "the job %s has failed: %s", job->name,
-                      run != NULL && run->reason[0] != '\0' ? run->reason
-                                                            : run_result_to_string(job->runs.finished));
-        return TRIAL_FAILED;
-    }
     if (job->desired != UNIT_STATE_LAUNCHED) {
         (void)err_set(why, -EIO, "the job %s was stopped", job->name);
         return TRIAL_FAILED;
@@ -261,21 +264,22 @@ static enum trial_verdict judge_unit(const struct scheduler *scheduler, const st
 
     if (unit == NULL || entry->is_removed)
         return TRIAL_PASSED;
-    if (unit->requirements->job.run_once && unit->runs.launch >= point->id &&
-        !unit_name_is_template(unit->name) && (entry->is_switched || entry->is_changed) &&
-        !registry_has_timer(scheduler->registry, unit))
-        return judge_job(unit, age_ms, why);
+    if (point_tries_job(scheduler->registry, point, unit))
+        return await_job(unit, age_ms, why);
     if (newest == NULL || newest->number <= entry->revision)
         return TRIAL_PASSED;
     return judge_rollout(scheduler, unit, why);
 }
 
-/* A job comes first, because its failure also pauses the rollouts that need it. */
+/* A job comes first, because it also holds up the rollouts that need it. */
 enum trial_verdict point_judge_trial(const struct scheduler *scheduler, const struct registry_point *point,
                                      uint64_t age_ms, struct err *why)
 {
+    const struct registry_unit *failed = point_failed_job(scheduler->registry, point);
     enum trial_verdict worst = TRIAL_PASSED;
 
+    if (failed != NULL)
+        return explain_failed_job(failed, why);
     NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(entry));
         struct err own = {0};

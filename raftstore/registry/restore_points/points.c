@@ -11,6 +11,7 @@
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/releases/releases.h"
+#include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/store.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
@@ -303,27 +304,6 @@ const struct registry_point *registry_undone_point(const struct registry *regist
             return undone;
     }
     return NULL;
-}
-
-/* A job comes first, because its failure also pauses the rollouts that need it. */
-const struct registry_unit *point_failed_unit(const struct registry *registry,
-                                              const struct registry_point *point)
-{
-    const struct registry_unit *failed = NULL;
-
-    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
-        const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
-        const struct registry_revision *newest = unit != NULL ? registry_newest_revision(unit) : NULL;
-
-        if (newest == NULL || newest->number <= entry->revision)
-            continue;
-        if (unit->requirements->job.run_once && unit->runs.finished != RUN_NONE &&
-            unit->runs.finished != RUN_SUCCEEDED)
-            return unit;
-        if (revision_has_failed(newest) && (failed == NULL || newest->paused_for_needs == 0))
-            failed = unit;
-    }
-    return failed;
 }
 
 bool point_is_way_out(const struct registry *registry, const struct registry_point *point)

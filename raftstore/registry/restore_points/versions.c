@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/store.h"
 #include "raftstore/registry/state.h"
 
@@ -149,21 +150,33 @@ void versions_destroy_removed(struct registry *registry, const struct registry_p
 
 /* ---- back ---- */
 
+static const char *why_rejected(const struct registry_point *point, const struct registry_revision *newest)
+{
+    if (point->outcome != POINT_ABORTED && rollout_is_paused_by_fault(newest))
+        return newest->reason;
+    if (point->was_opened || point->user[0] != '\0')
+        return point->reason;
+    /* The leader's reason may quote another unit's output, which a releaser of this one must not read. */
+    if (point->outcome == POINT_ABORTED)
+        return "the update of its application has not begun";
+    return "the update of its application has failed";
+}
+
+static bool is_rejected(const struct registry_revision *revision)
+{
+    return revision->state == ROLLOUT_FAILED && !revision->healthy && !revision->deferred &&
+           !revision->unfinished;
+}
+
 /* A unit that was healthy behind closed routes has still failed with its release. */
 static void reject(struct registry *registry, struct registry_unit *unit, const struct registry_point *point)
 {
     struct registry_revision *newest = (struct registry_revision *)registry_newest_revision(unit);
-    /* The reason may quote another unit's output, which a releaser of this one must not read. */
-    _cleanup_(freep) char *reason =
-        xstrdup(point->outcome != POINT_ABORTED && newest != NULL && rollout_is_paused_by_fault(newest)
-                    ? newest->reason
-                : point->was_opened || point->user[0] != '\0' ? point->reason
-                : point->outcome == POINT_ABORTED             ? "the update of its application has not begun"
-                                                              : "the update of its application has failed");
+    _cleanup_(freep) char *reason = NULL;
 
-    if (newest == NULL || (point->was_opened && registry_rollout(unit) == NULL) ||
-        (newest->state == ROLLOUT_FAILED && !newest->healthy && !newest->deferred && !newest->unfinished))
+    if (newest == NULL || is_rejected(newest) || (point->was_opened && registry_rollout(unit) == NULL))
         return;
+    reason = xstrdup(why_rejected(point, newest));
     newest->healthy = newest->healthy && point->was_opened;
     newest->deferred = false;
     registry_rollout_set_state(registry, unit, ROLLOUT_FAILED, reason);

@@ -7,6 +7,7 @@
 
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/restore_points/progress.h"
+#include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/points.h"
 #include "tests/unit/scheduler/mirror-world.h"
 
@@ -389,6 +390,38 @@ static void a_return_unloads_what_its_release_has_started(void **state)
     assert_int_equal(version_of(EXTRA), 0);
 }
 
+static void a_return_prepares_no_unit_that_it_unloads(void **state)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2) "ExecPrepare=/bin/false\n", NULL);
+    pass(STEP_MS);
+    prepares(w, placed_on(w, EXTRA), EXTRA, FLEET__PREPARATION_STATE__PREPARATION_FAILED, "it has failed");
+    reach(POINT_ENDED);
+    assert_int_equal(point()->outcome, POINT_ABORTED);
+    release(SITE, SITE_AT(3), EXTRA, PLAIN_AT(3), NULL);
+    reach(POINT_KEPT);
+    user_returns(true);
+    reach(POINT_ENDED);
+    assert_int_equal(point()->outcome, POINT_UNDONE);
+    assert_int_equal(version_of(SITE), 1);
+    assert_int_equal(version_of(EXTRA), 0);
+}
+
+/* The release has only started the job again, so it has no new revision. */
+static void a_point_stays_while_an_unchanged_job_has_failed(void **state)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2), TASK, JOB_AT(1), NULL);
+    job_succeeds();
+    reach(POINT_KEPT);
+    release(SITE, SITE_AT(3) "Announce=80\n", TASK, JOB_AT(1), NULL);
+    job_fails();
+    reach(POINT_KEPT);
+    assert_int_equal(point()->outcome, POINT_FAILED);
+    assert_ptr_equal(point_failed_unit(w->registry, point()), registry_unit(w->registry, TASK));
+    assert_true(point_is_way_out(w->registry, point()));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -400,6 +433,8 @@ int main(void)
         TEST(a_later_return_needs_the_users_word),
         TEST(a_mirror_with_undone_data_is_not_taken),
         TEST(a_return_unloads_what_its_release_has_started),
+        TEST(a_return_prepares_no_unit_that_it_unloads),
+        TEST(a_point_stays_while_an_unchanged_job_has_failed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
