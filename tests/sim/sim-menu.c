@@ -287,12 +287,20 @@ static bool is_rebalanced(uint64_t seed)
     return seed % 9 == 4;
 }
 
+/* The leader may move each unit once, and looks for its next move after half a minute. */
+static uint64_t rebalancing_ms(void)
+{
+    size_t count;
+
+    (void)registry_units(sim_truth(), &count);
+    return is_rebalanced(sim.seed) ? count * LOOK_MS : 0;
+}
+
 /* Runs until the cluster is in the wanted state, and has been quiet there for a while. */
 static void wait_until_settled(void)
 {
     const uint64_t quiet_ms = is_rebalanced(sim.seed) ? LOOK_MS : QUIET_MS;
-    /* Each move of the leader's own comes half a minute after the one before. */
-    const uint64_t settle_ms = is_rebalanced(sim.seed) ? 2 * SETTLE_MS : SETTLE_MS;
+    const uint64_t settle_ms = SETTLE_MS + rebalancing_ms();
     uint64_t begin_ms = sim.now_ms, since_ms = begin_ms, until_ms = begin_ms + settle_ms,
              called_ms = begin_ms + SESSIONS_MS;
     const char *fault = "";

@@ -91,6 +91,7 @@ extern struct sim_point_counts {
     unsigned outcomes[POINT_OUTCOME_COUNT];
     unsigned writes, discards; /* A discard is an exchange that a user has allowed to lose writes. */
     unsigned remedies, failovers;
-    unsigned stand_ins; /* A mirror has taken the place of a lost home in a return. */
-    unsigned left_over; /* How often a copy on a lost host has met the data of another release. */
+    unsigned corrections, unjudged; /* The remedies that only the manual has. */
+    unsigned stand_ins;             /* A mirror has taken the place of a lost home in a return. */
+    unsigned left_over;             /* How often a copy on a lost host has met the data of another release. */
 } sim_point_counts;

@@ -517,6 +517,9 @@ static void print_point_counts(const struct sim_point_counts *n)
            "return; "
            "%u meetings with a copy on a lost host\n",
            n->writes, n->discards, n->remedies, n->failovers, n->stand_ins, n->left_over);
+    printf(
+        "users have applied corrected files %u times, and rolled back %u releases that no trial had judged\n",
+        n->corrections, n->unjudged);
 }
 
 static int run_range(const struct arguments *arguments)

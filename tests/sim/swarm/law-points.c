@@ -456,28 +456,19 @@ static bool serves(const struct registry_unit *unit)
     return process != NULL && process->running && !sim_page_of(sim_process_text(process))->is_broken;
 }
 
-/* A rollback without the data leaves a failed job as it is, and an added unit that waits for that job. */
-static bool is_left_by_rollback(const struct registry_unit *unit)
-{
-    const struct registry_unit *job = registry_unit(sim_truth(), swarm.apps[PART_JOB].name);
-
-    return (unit == job || part_of(unit->name) == PART_EXTRA) && job != NULL &&
-           job->runs.finished == RUN_FAILED && law.levels[release_of(job->content->text)] == 0;
-}
-
-const char *points_law_flaw(void)
+const char *points_law_flaw(const struct registry_unit **ret)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count), *first = NULL;
 
     for (size_t i = 0; i < count; i++) {
-        const struct registry_unit *unit = units[i];
+        const struct registry_unit *unit = *ret = units[i];
         const enum part part = part_of(unit->name);
 
         if (unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.ends && part != PART_PROXY &&
-            part != PART_TIMED && !serves(unit) && !is_left_by_rollback(unit))
+            part != PART_TIMED && !serves(unit))
             return FLAW("%s does not serve", unit->name);
-        if (unit->runs.finished == RUN_FAILED && part == PART_JOB && !is_left_by_rollback(unit))
+        if (unit->runs.finished == RUN_FAILED && part == PART_JOB)
             return FLAW("%s has failed", unit->name);
         if (!migrates(unit->name) || (unit->desired == UNIT_STATE_INACTIVE && part != PART_JOB))
             continue;
@@ -486,6 +477,14 @@ const char *points_law_flaw(void)
             return FLAW("%s and %s are of two releases", first->name, unit->name);
     }
     return NULL;
+}
+
+bool points_law_has_no_way_back(const struct registry_unit *unit)
+{
+    if (law.levels[release_of(unit->content->text)] != 0)
+        return false;
+    return part_of(unit->name) == PART_JOB ||
+           registry_last_healthy(registry_history_owner(sim_truth(), unit)) == NULL;
 }
 
 void points_law_at_rest(void)

@@ -19,7 +19,7 @@ static struct {
     unsigned armed;
     uint64_t until_ms;
     struct sim_host *off, *drained;
-    bool is_stopped[PART_COUNT], has_stopped;
+    bool is_stopped[PART_COUNT], was_stopped[PART_COUNT];
 } state;
 
 void mishaps_begin(void)
@@ -67,7 +67,7 @@ static void change_unit(const struct sim_deed *deed, const char *verb)
     const enum part part = (enum part)(deed->variant % (PART_WEB + 1));
 
     state.is_stopped[part] = state.is_stopped[part] || streq(verb, "stop");
-    state.has_stopped = state.has_stopped || state.is_stopped[part];
+    state.was_stopped[part] = state.was_stopped[part] || state.is_stopped[part];
     points_post(host_a(deed), "units",
                 json_pack("{s:[{s:s, s:b}]}", "units", "name", swarm.apps[part].name, verb, true));
 }
@@ -319,12 +319,14 @@ static void start(const char *unit, bool again)
                           again));
 }
 
-bool mishaps_have_stopped(void)
+bool mishaps_have_stopped(enum part part)
 {
-    const bool has_stopped = state.has_stopped;
+    return state.was_stopped[part];
+}
 
-    state.has_stopped = false;
-    return has_stopped;
+void mishaps_forget_stops(void)
+{
+    memset(state.was_stopped, 0, sizeof state.was_stopped);
 }
 
 bool mishaps_start_stopped(void)

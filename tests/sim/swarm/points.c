@@ -23,6 +23,7 @@
 #define ABSENCE_MS   60000u /* For this long a host stays off, unless an update waits for it. */
 #define PATIENCE_MS  30000u /* The user waits this long for the effect of a remedy. */
 #define SETTLE_MS    (20 * 60000u)
+#define NOTICE_S     120u /* site-down waits for a request, and then for up to a minute. */
 #define REMEDIES_MAX 4u
 
 #define DRAW(chance, list) ((list)[swarm_draw(chance, ARRAY_SIZE(list))])
@@ -305,8 +306,11 @@ static bool follow(const char *advice)
 {
     char word[64];
 
-    if (str_has_prefix(advice, "fleetctl rollback ")) {
+    if (streq(advice, "fleetctl rollback shop/") || streq(advice, "fleetctl rollback --with-state shop/")) {
         points_roll_back(sim_leader(), strstr(advice, "--with-state") != NULL);
+    } else if (sscanf(advice, "fleetctl rollback %63s", word) == 1) {
+        points_law_asked_back(false);
+        points_post(sim_leader(), "rollouts", json_pack("{s:[s], s:s}", "units", word, "action", "rollback"));
     } else if (sscanf(advice, "fleetctl resume %63s", word) == 1) {
         points_post(sim_leader(), "rollouts", json_pack("{s:[s], s:s}", "units", word, "action", "resume"));
     } else if (sscanf(advice, "fleetctl move %63s", word) == 1 && str_has_suffix(advice, "--mirror")) {
@@ -333,6 +337,40 @@ static bool follow_advice(enum problem_kind kind)
                  problem->reason, advice);
         if (problem->unit[0] != 'p' && follow(advice))
             return true;
+    }
+    return false;
+}
+
+static bool has_problem(const struct registry_unit *unit)
+{
+    const char *owner = registry_history_owner(sim_truth(), unit)->name;
+
+    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++)
+        for (const struct problem *problem = scheduler_problems(sim_leader()->scheduler, kind);
+             problem != NULL && problem_kind_row(kind)->severity == SEVERITY_ERROR; problem = problem->next)
+            if (streq(problem->unit, unit->name) || streq(problem->unit, owner))
+                return true;
+    return false;
+}
+
+/* In two states, the unit's problem only says where to look, and the manual has the remedy. Returns false in
+ * any other one. */
+static bool follow_manual(const struct registry_unit *unit)
+{
+    if (!has_problem(unit))
+        return false;
+    if (points_law_has_no_way_back(unit)) {
+        sim_note(NULL, "--- the user applies corrected files");
+        points_law_next(POINT_UNDECIDED, false);
+        apply(&(struct deed){.has_extra = registry_unit(sim_truth(), "x5.service") != NULL});
+        sim_point_counts.corrections++;
+        return true;
+    }
+    if (mishaps_have_stopped((enum part)(swarm_app_of(unit->name) - swarm.apps))) {
+        sim_note(NULL, "--- the user rolls back a release that no trial has judged");
+        points_roll_back(sim_leader(), registry_points(sim_truth())->prev->phase == POINT_KEPT);
+        sim_point_counts.unjudged++;
+        return true;
     }
     return false;
 }
@@ -420,30 +458,36 @@ static void await_rest(void)
     sim_note(NULL, "--- at rest");
 }
 
+static bool follow_remedy(const struct registry_unit *unit)
+{
+    return follow_advice(PROBLEM_ROLLOUT_STUCK) || follow_advice(PROBLEM_RUN_FAILED) ||
+           follow_advice(PROBLEM_UNIT_FAILED) || follow_manual(unit);
+}
+
 static void await_whole(void)
 {
+    const struct registry_unit *unit;
     const char *flaw;
-    bool is_untried;
 
     await_rest();
-    is_untried = mishaps_have_stopped();
     points_law_at_rest();
     if (mishaps_start_stopped())
         await_rest();
-    for (unsigned remedies = 0; (flaw = points_law_flaw()) != NULL; remedies++) {
+    for (unsigned remedies = 0; (flaw = points_law_flaw(&unit)) != NULL; remedies++) {
         if (remedies == REMEDIES_MAX)
             sim_fail("law 50: %s, and the remedy does not work", flaw);
-        if (!follow_advice(PROBLEM_ROLLOUT_STUCK) && !follow_advice(PROBLEM_RUN_FAILED) &&
-            !follow_advice(PROBLEM_UNIT_FAILED)) {
-            if (!is_untried)
+        for (unsigned waited_s = 0; flaw != NULL && !follow_remedy(unit); waited_s++) {
+            if (waited_s == NOTICE_S)
                 sim_fail("law 50: %s, and no problem has a remedy", flaw);
-            points_roll_back(sim_leader(), registry_points(sim_truth())->prev->phase == POINT_KEPT);
+            run_for(1000);
+            flaw = points_law_flaw(&unit);
         }
         await_rest();
         if (mishaps_start_stopped())
             await_rest();
     }
     points_law_at_rest();
+    mishaps_forget_stops();
 }
 
 /* ---- the run ---- */

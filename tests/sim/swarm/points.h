@@ -6,7 +6,7 @@
 #include "raftstore/registry/restore_points/points.h"
 #include "tests/sim/swarm/stores.h"
 
-#define POINTS_RELEASES_MAX 16u
+#define POINTS_RELEASES_MAX 40u
 #define POINTS_HOSTS_MAX    4u
 
 /* The indices of swarm.apps. Each unit file has ROUND=, with the number of the release that has brought it.
@@ -46,8 +46,9 @@ bool mishaps_go_on(void); /* Not counting the host that stays off. */
 /* Starts the host that has stayed off. Returns false if there is none. */
 bool mishaps_switch_on(void);
 bool mishaps_have_host_off(void);
-/* Whether the user has stopped a unit since the last call, which no trial has judged then. */
-bool mishaps_have_stopped(void);
+/* Whether the user has stopped the unit since mishaps_forget_stops(), so that no trial has judged it. */
+bool mishaps_have_stopped(enum part part);
+void mishaps_forget_stops(void);
 /* The user starts what was stopped by hand, or has died. Returns false if there is nothing. */
 bool mishaps_start_stopped(void);
 
@@ -63,6 +64,9 @@ void points_law_began(const struct sim_host *host, const struct sim_unit *unit);
 void points_law_applied(const Fleet__Command *command);
 /* Lets the processes meet the data, and visitors write. */
 void points_law_look(void);
-/* At rest. Returns why the application does not run as one release; NULL: it does. */
-const char *points_law_flaw(void);
+/* At rest. Returns why the application does not run as one release, and sets the unit; NULL: it does. */
+const char *points_law_flaw(const struct registry_unit **ret);
+/* Whether the user has done without the restore point of the unit's release, by --force or by a rollback
+ * without the data, and no ordinary rollback changes the unit: it is a job, or has never been healthy. */
+bool points_law_has_no_way_back(const struct registry_unit *unit);
 void points_law_at_rest(void);
