@@ -66,7 +66,7 @@ const struct verb verbs[] = {
      "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
      "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit. "
      "--what=moved deletes only the old copies that a move, a failover, a restore or a mirror has left, and "
-     "restore points. It also takes an application. "
+     "restore points. --what=failed deletes only the data of failed releases. Both also take an application. "
      "--what=state also deletes the mirror's copy, and needs --force if another application needs the data.",
      1, ANY, "No units given", "what force:clean dry-run full", .run = verb_clean,
      .examples = {"clean --what=moved --dry-run db", "clean --what=moved db"}},

@@ -302,7 +302,7 @@ components:
         summary: {type: string}
         reason: {type: string}
         advice: {type: string, description: "A command."}
-        parts: {$ref: Strings, description: "What the problem combines: the topics of its notices, the IDs of its kept copies, or its URLs."}
+        parts: {$ref: Strings, description: "What the problem combines: the topics of its notices, the IDs of its kept copies except those of failed releases, or its URLs."}
         url: {type: string, description: "Only of site-down: the first URL that is down."}
         causes: {type: array, items: {$ref: ProblemReference}, description: "Only of site-down: the open problems that explain it."}
         partOf: {$ref: ProblemReference, description: "Only of site-failing: the outage of which it is a symptom."}

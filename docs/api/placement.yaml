@@ -435,6 +435,7 @@ components:
         phase: {type: string, enum: [copying, stopping, installing, retiring, done, discarding, failed, kept], description: "kept: the machine in to has the copy of an earlier mirror."}
         kind: {type: string, enum: [to-mirror, failover, revert, restore, restore-point], description: "revert: it installs a kept copy. restore: from keeps the data that a restore or a return has replaced. restore-point: from keeps a part of one, and nothing has moved. Absent for a move that uses no mirror."}
         restoreID: {$ref: Count, description: "Of a restore or a restore point: the id in the names of its directories."}
+        ofFailedRelease: {type: boolean, description: "Of a restore: the copy is the data of a release that has returned before any client could write."}
         onTrial: {type: boolean, description: "The units return if one fails on the target. Absent once they are healthy there."}
         returnObstacle: {type: string, description: "For people: why the units cannot return yet."}
         undoes: {$ref: Count, description: "Of a return: the id of the move whose units have failed."}

@@ -293,11 +293,14 @@ static void say_returned(const struct follower *f, int health)
     else
         print_line("Rolled back %s/ with its data, as of %s", f->name, since);
     fflush(stdout);
-    if (homes[0] != '\0')
-        print_error("The %s is kept on %s; to delete it: fleetctl clean --what=moved %s/",
-                    point_has_outcome(f->point, "returned") ? "data of the failed release"
-                                                            : "data with the later writes",
-                    homes, f->name);
+    if (homes[0] != '\0' && point_has_outcome(f->point, "returned"))
+        print_error(
+            "The data of the failed release is kept on %s; to delete it: fleetctl clean --what=failed %s/",
+            homes, f->name);
+    else if (homes[0] != '\0')
+        print_error(
+            "The data with the later writes is kept on %s; to delete it: fleetctl clean --what=moved %s/",
+            homes, f->name);
 }
 
 static int end_returned(struct follower *f)

@@ -202,6 +202,26 @@ static int clean_displaced(struct ctl *ctl, const char *unit, const json_t *move
 
 /* ---- the command ---- */
 
+static bool wants_only_failed(const struct ctl *ctl)
+{
+    return streq(ctl->options.what, "failed");
+}
+
+static bool is_wanted(const struct ctl *ctl, const json_t *move)
+{
+    return clean_has_copy(move) && (!wants_only_failed(ctl) || ctl_api_flag(move, "ofFailedRelease"));
+}
+
+static void say_none(const struct ctl *ctl, const char *arg)
+{
+    if (wants_only_failed(ctl))
+        print_line("No failed release has left data of %s", arg);
+    else if (application_is_argument(arg))
+        print_line("%s has no restore point, and no move has left an old copy of its data", arg);
+    else
+        print_line("No move has left an old copy of %s", arg);
+}
+
 /* Units that share data share its copies. 'seen' has the ids of the moves that earlier units had. */
 static int clean_moved(struct ctl *ctl, const char *unit, json_t *seen)
 {
@@ -215,16 +235,17 @@ static int clean_moved(struct ctl *ctl, const char *unit, json_t *seen)
     if (r < 0)
         return move_fail(ctl, &err, r, "cleaning", unit);
     JSON_FOREACH (move, moves)
-        if (clean_has_copy(move)) {
+        if (is_wanted(ctl, move)) {
             has_copy = true;
             if (ctl_api_contains(seen, json_object_get(move, "id")))
                 continue;
             json_array_append(seen, json_object_get(move, "id"));
             worst = clean_copy(ctl, unit, move, ctl->options.force) ?: worst;
         }
-    worst = worst ?: clean_displaced(ctl, unit, moves, &swept);
+    if (worst == CTL_EXIT_DONE && !wants_only_failed(ctl))
+        worst = clean_displaced(ctl, unit, moves, &swept);
     if (worst == CTL_EXIT_DONE && !has_copy && ctl_api_number(swept, "displaced") == 0)
-        print_line("No move has left an old copy of %s", unit);
+        say_none(ctl, unit);
     return worst;
 }
 
@@ -304,24 +325,24 @@ static int clean_moved_application(struct ctl *ctl, char *arg, json_t *seen)
     JSON_FOREACH (move, moves) {
         const char *unit = ctl_api_text(move, "unit");
 
-        if (clean_has_copy(move) && application_has(ctl, arg, unit) && !strlist_has(&units, unit))
+        if (is_wanted(ctl, move) && application_has(ctl, arg, unit) && !strlist_has(&units, unit))
             strlist_add(&units, unit);
     }
     for (size_t i = 0; i < units.count; i++)
         worst = clean_moved(ctl, units.items[i], seen) ?: worst;
     if (units.count == 0)
-        print_line("%s has no restore point, and no move has left an old copy of its data", arg);
+        say_none(ctl, arg);
     return worst;
 }
 
-static int clean_one(struct ctl *ctl, char *arg, bool is_moved, json_t *seen)
+static int clean_one(struct ctl *ctl, char *arg, bool is_state, json_t *seen)
 {
     _cleanup_(freep) char *name = NULL;
 
     if (application_is_argument(arg))
         return clean_moved_application(ctl, arg, seen);
     name = stored_names_unit(ctl, arg);
-    return is_moved ? clean_moved(ctl, name, seen) : clean_state(ctl, name, NULL);
+    return is_state ? clean_state(ctl, name, NULL) : clean_moved(ctl, name, seen);
 }
 
 int verb_clean(struct ctl *ctl, const struct strlist *args)
@@ -330,9 +351,10 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *seen = json_array();
     int worst = CTL_EXIT_DONE;
 
-    if (!streq(what, "state") && !streq(what, "moved"))
-        return ctl_usage("clean needs --what=state, which deletes the units' data, or --what=moved, which "
-                         "deletes the old copies of moves; for other resources use "
+    if (!streq(what, "state") && !streq(what, "moved") && !streq(what, "failed"))
+        return ctl_usage("clean needs --what=state, which deletes the units' data, --what=moved, which "
+                         "deletes the old copies of moves, or --what=failed, which deletes the data of "
+                         "failed releases; for other resources use "
                          "systemctl clean on the machine");
     for (size_t i = 0; i < args->count; i++)
         if (application_is_argument(args->items[i]) && streq(what, "state"))
@@ -341,7 +363,7 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
     if (ctl->options.dry_run && check_dry_run(ctl) != CTL_EXIT_DONE)
         return CTL_EXIT_FAILED;
     for (size_t i = 0; i < args->count; i++) {
-        const int code = clean_one(ctl, args->items[i], streq(what, "moved"), seen);
+        const int code = clean_one(ctl, args->items[i], streq(what, "state"), seen);
 
         worst = code > worst ? code : worst;
     }

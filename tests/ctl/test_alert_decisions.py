@@ -58,6 +58,8 @@ def test_alerts_find_the_changes(b: Bench) -> None:
         ({"ignored": "disk-low unit.failed-over"}, [warning("disk-low"), lost], ["", ""]),
         ({"severity": "error"}, mail, ["began", "", "began"]),
         ({}, [warning("old-data-kept", *parts) for parts in ("1", "", "1", "12", "2")], ["began", "", "", "began", ""]),
+        ({}, [warning("old-data-kept"), WELL], ["", ""]),
+        ({}, [warning("old-data-kept"), warning("old-data-kept", "1"), warning("old-data-kept"), WELL], ["", "began", "", "ended"]),
         ({}, [overdue, warning("notice-error", "backup"), WELL], ["began", "began", "ended ended"]),
         ({}, [overdue, warning("notice-error", "other", reason="backup: x")], ["began", "began ended"]),
         ({}, [overdue, WELL | {"leftOut": 1}, WELL], ["began", "", "ended"]),
@@ -176,7 +178,7 @@ def test_alerts_send_five_messages_for_a_dead_host(b: Bench) -> None:
     spans = [(10, 45, fault("notice-error", "postgres-watch", since=10)), (30, 2000, host),
              (30, 2005, fault("voter-away", host="a", since=30)), (90, 2030, fault("notice-warning", "postgres-watch", since=90)),
              (100, 2010, fault("no-spare-room", since=100)), (330, 2010, fault("unit-waiting", "worker", "b", since=330)),
-             (2000, 9999, fault("old-data-kept", "web0", since=2000))]
+             (2000, 9999, fault("old-data-kept", "web0", since=2000, parts=["1"]))]
     for number, (begin, end) in enumerate([(35, 60), (35, 120), (70, 400), (35, 2010)]):
         spans += [(begin, end, down(f"web{number}", host, since=begin)),
                   (begin + 20, end + 60, fault("site-failing", f"web{number}", since=begin + 20)),

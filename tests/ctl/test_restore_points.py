@@ -72,7 +72,7 @@ def test_apply_reports_each_outcome_of_an_update_in_one_stop(b: Bench) -> None:
             (point("kept", "done"), good, 0, "ok", [STOPPED, "is rolled out (revision 8)"], ["Rolled back"]),
             (point("ended", "returned", **CRASH), None, 1, "rolled-back",
              [STOPPED, f"Unit {WEB}: revision 8 failed before any visitor reached it: it has crashed\n", "no such column",
-              NO_LOSS, "kept on node2 and node3; to delete it: fleetctl clean --what=moved shop/"], ["rolled out"]),
+              NO_LOSS, "kept on node2 and node3; to delete it: fleetctl clean --what=failed shop/"], ["rolled out"]),
             (point("ended", "returned", **CRASH), bad, 1, "rolled-back", ["crashed again", "but is not healthy"], ["no write"]),
             (point("ended", "undone", **failed), None, 1, "rolled-back",
              [f"with its data, as of {SINCE}"], ["no write", "visitor"]),
@@ -220,6 +220,30 @@ def test_clean_deletes_the_restore_point_of_an_application(b: Bench) -> None:
     assert out.count("its application's restore point\n") == out.count("\n") == 2, out
     b.expect(["clean", "--what=moved", "shop/"], 0, ["deleted the restore point of /var/lib/db\n"], "")
     b.expect(["clean", "--what=moved", "blog/"], 0, ["blog/ has no restore point"], "")
+
+
+def has_copies(b: Bench) -> None:
+    """A restore point, the data of two failed releases, and discarded writes."""
+    copy = {"from": MACHINES[0]["id"], "phase": "done", "kind": "restore", "unit": WEB, "directories": ["web"]}
+    failed = copy | {"ofFailedRelease": True}
+    moves = [copy | {"id": 1, "kind": "restore-point"}, failed | {"id": 2}, failed | {"id": 3}, copy | {"id": 4}]
+    first(b, "GET", "/moves", json={"moves": moves})
+    first(b, "POST", "/clean-moved", json={})
+
+
+def cleaned(b: Bench) -> list[int]:
+    """0 is the search for copies without a record."""
+    return [request[3].get("id", 0) for request in b.fake.requests("POST", "/clean-moved")]
+
+
+def test_clean_frees_the_failed_data_and_keeps_the_way_back(b: Bench) -> None:
+    for what, argument, ids in (("failed", "shop/", [2, 3]), ("failed", WEB, [2, 3]), ("failed", "blog/", []),
+                                ("moved", "shop/", [1, 2, 3, 4, 0])):
+        b.clean()
+        has_shop(b)
+        has_copies(b)
+        b.expect(["clean", f"--what={what}", argument], 0, None if ids else "No failed release has left data of blog/\n", "")
+        assert cleaned(b) == ids, (what, argument)
 
 
 # ---- Compose ----

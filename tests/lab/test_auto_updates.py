@@ -177,8 +177,17 @@ def test_a_bad_night_returns_with_the_data(cluster: Cluster) -> None:
     assert nights.runs("wiki.service") == {"v2"} and nights.runs("worker.service") == {"w2"}
     assert sorted(nights.attempts("wiki/")) == ["bad", "v2", "w2", "w2"]
     began = [change for request in receiver.requests("/hook") for change in json.loads(request["body"])["changes"]
-             if change["state"] == "began" and change["kind"] != "old-data-kept"]
+             if change["state"] == "began"]
     assert [alert["parts"] for alert in began] == [[f"update-failed.{nights.short('bad')}"]], began
+
+    # The failed data is still a warning, whose advice leaves the restore point of the good night.
+    problems = json.loads(cluster.ctl(nights.host, "status", "-o", "json", check=False).stdout)["problems"]
+    [advice] = [problem["advice"] for problem in problems if problem["kind"] == "old-data-kept"]
+    assert "deleted" in nights.ctl(*advice.split()[1:])
+    assert "would undo" in nights.ctl("rollback", "--with-state", "--dry-run", "wiki/")
+
+    assert "Kept the restore point" in nights.ctl("destroy", "wiki/")
+    assert "deleted the restore point" in nights.ctl("clean", "--what=moved", "wiki/")
 
 
 @lab_test(tier="long", hosts=1, deadline_s=600)

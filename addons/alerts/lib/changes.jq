@@ -18,6 +18,9 @@ def is_about_receivers: .unit == "alerts.service" and .kind == "notice-warning";
 def is_ignored($settings): .kind as $kind | any($settings.ignored | splits("[ ,]+"); . == $kind);
 def is_severe($settings): .severity == "error" or $settings.severity == "warning" or is_about_receivers;
 
+# Its parts are the copies that may have acknowledged writes. The data of a release that has returned by itself has none.
+def has_nothing_to_save: .kind == "old-data-kept" and .parts == null;
+
 # The machine of a notice is only its last sender.
 def problem_key: "\(.kind) \(.unit) \(if is_notice then "" else .machineID end)";
 
@@ -63,6 +66,7 @@ def updated_entries($before; $settings):
           | .unlisted //= $settings.now
           | .gone = (if $lasts then null else .gone // $settings.now end)))
       + ([.problems[] | select(is_severe($settings) and (is_ignored($settings) | not))
+          | select($before[problem_key] != null or (has_nothing_to_save | not))
           | {key: problem_key, value: listed_entry($before[problem_key]; $settings.now)}] | from_entries);
 
 # After a restore of the cluster, the numbers of events repeat.

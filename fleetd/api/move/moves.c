@@ -11,6 +11,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/scheduler/homes/left_behind.h"
 #include "fleetd/scheduler/mirrors/failover.h"
+#include "fleetd/scheduler/mirrors/kept.h"
 #include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/mover.h"
@@ -60,6 +61,7 @@ static json_t *move_json(const struct api_request *request, const struct registr
     http_json_set_text(json, "kind", kinds[move->kind]);
     if (move_is_local(move))
         http_json_set_count(json, "restoreID", move->restore_id);
+    http_json_set_if_true(json, "ofFailedRelease", kept_is_of_failed_release(move));
     if (move->trial.count > 0)
         json_object_set_new(json, "onTrial", json_true());
     http_json_set_text(json, "returnObstacle", returns_obstacle(api_scheduler(request), move) ?: "");

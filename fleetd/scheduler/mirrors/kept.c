@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/move/attempt.h"
 #include "fleetd/scheduler/move/trial.h"
+#include "fleetd/scheduler/state.h"
 #include "raftstore/registry/machine_names.h"
 
 static const char *describe(const struct registry_move *move)
@@ -46,13 +47,15 @@ static const struct registry_move *find_copy(const struct scheduler *scheduler, 
     return move;
 }
 
-/* If the data has gone back twice, only the first copy has what was lost first. NULL: there is no copy. */
+/* If the data has gone back twice, only the first copy has what was lost first. That of a failed release
+ * comes last. NULL: there is no copy. */
 static const struct registry_move *find_best(const struct scheduler *scheduler, const char *unit)
 {
     const struct registry_move *best = find_copy(scheduler, unit, UINT64_MAX);
 
     for (const struct registry_move *copy = best; copy != NULL; copy = find_copy(scheduler, unit, copy->id))
-        best = copy->is_newer ? copy : best;
+        if (copy->is_newer || (kept_is_of_failed_release(best) && !kept_is_of_failed_release(copy)))
+            best = copy;
     return best;
 }
 
@@ -79,23 +82,30 @@ static const char *label_of(const struct registry_move *move)
         return "";
     if (move->remark == NULL)
         return " (from before a restore)";
-    return move->is_newer ? " (with discarded writes)" : " (of a failed release)";
+    return kept_is_of_failed_release(move) ? " (of a failed release)" : " (with discarded writes)";
 }
 
-/* Names the further copies that "clean --what=moved" deletes with 'best'. A long reason loses its middle. So
- * if they do not fit, it begins with their number and the command that lists them. */
+/* The value of "clean --what=" that deletes the copy, and as few others as possible. */
+static const char *what_deletes(const struct registry_move *copy)
+{
+    return kept_is_of_failed_release(copy) ? "failed" : "moved";
+}
+
+/* Names the further copies that "clean" deletes with 'best'. A long reason loses its middle. So if they do
+ * not fit, it begins with their number and the command that lists them. */
 static void add_other_copies(const struct scheduler *scheduler, const char *unit,
                              const struct registry_move *best, struct strbuf *reason)
 {
     const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
                                                  registry_mirrors(scheduler->registry)};
     _cleanup_(strbuf_done) struct strbuf others = {0};
-    _cleanup_(freep) char *list = NULL, *command = NULL, *rest = NULL;
+    _cleanup_(freep) char *list = NULL, *name = NULL, *rest = NULL;
     size_t count = 1;
 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
             if (move != best && has_old_copy(scheduler->registry, move) &&
+                (kept_is_of_failed_release(move) || !kept_is_of_failed_release(best)) &&
                 strlist_has(&move->group.units, unit) &&
                 !attempt_machine_is_removed(scheduler, move_keeper(move)))
                 strbuf_addf(&others, "%s.fleet-move-%" PRIu64 "-* on %s%s", count++ > 1 ? ", " : "",
@@ -109,9 +119,11 @@ static void add_other_copies(const struct scheduler *scheduler, const char *unit
         strbuf_add(reason, list);
         return;
     }
-    command = problem_advice("fleetctl clean --what=moved --dry-run %s", unit);
+    name = problem_advice("%s", unit);
     rest = strbuf_take(reason);
-    strbuf_addf(reason, "clean deletes all %zu copies (to list them: %s); %s", count, command, rest);
+    strbuf_addf(reason,
+                "clean deletes all %zu copies (to list them: fleetctl clean --what=%s --dry-run %s); %s",
+                count, what_deletes(best), name, rest);
 }
 
 /* A user who follows only the advice must not delete the best copy. Returns the advice; NULL: the usual one.
@@ -152,7 +164,8 @@ static char *add_remedy(const struct scheduler *scheduler, const struct registry
     if (best->kind == MOVE_RESTORE && best->remark == NULL)
         strbuf_addf(reason, "to return to it: %s --undo=%" PRIu64 "; or ", restore, best->restore_id);
     strbuf_add(reason, "save what you need from it, and delete it");
-    return NULL;
+    return kept_is_of_failed_release(best) ? problem_advice("fleetctl clean --what=failed %s", unit->name)
+                                           : NULL;
 }
 
 bool kept_find_problem(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -177,7 +190,8 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     finding->advice = advice;
     for (const struct registry_move *copy = find_copy(scheduler, unit->name, UINT64_MAX); copy != NULL;
          copy = find_copy(scheduler, unit->name, copy->id))
-        strlist_take(&finding->parts, xasprintf("%" PRIu64, copy->id));
+        if (!kept_is_of_failed_release(copy)) /* Each part is an alert. */
+            strlist_take(&finding->parts, xasprintf("%" PRIu64, copy->id));
     out->depends_on_time =
         out->depends_on_time || copy_is_failing(scheduler_report(scheduler, unit->target, unit->name));
     return true;

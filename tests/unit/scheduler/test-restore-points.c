@@ -422,6 +422,55 @@ static void a_point_stays_while_an_unchanged_job_has_failed(void **state)
     assert_true(point_is_way_out(w->registry, point()));
 }
 
+/* ---- problems ---- */
+
+/* Each letter is a release: "g" is good, "f" fails and returns, and a user returns from "u". */
+static void releases(const char *story)
+{
+    for (size_t i = 0; story[i] != '\0'; i++) {
+        _cleanup_(freep) char *text = xasprintf(SITE_AT(2) "[Service]\nEnvironment=RELEASE=%zu\n", i + 2);
+
+        release(SITE, text, NULL);
+        if (story[i] == 'f')
+            web_fails();
+        else
+            reach(POINT_KEPT);
+        if (story[i] == 'u')
+            user_returns(true);
+        pass(UPDATE_MS);
+    }
+}
+
+/* Each part is an alert. */
+static void failed_data_is_a_warning_without_parts(void **state)
+{
+    static const struct {
+        const char *story, *what, *said;
+        size_t part_count;
+        bool names_point;
+    } rows[] = {
+        {"f", "failed", "the data of the failed release 2", 0, false},
+        {"gff", "failed", "clean deletes all 2 copies", 0, false},
+        {"u", "moved", "the writes since release 2", 1, false},
+        {"ufg", "moved", "the writes since release 2", 1, true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *advice = xasprintf("fleetctl clean --what=%s " DB, rows[i].what);
+        const struct problem *kept;
+
+        if (i > 0)
+            world_done(w);
+        begin_shop();
+        releases(rows[i].story);
+        kept = scheduler_problems(w->scheduler, PROBLEM_OLD_DATA_KEPT);
+        assert_piece(problem(PROBLEM_OLD_DATA_KEPT), rows[i].said);
+        assert_string_equal(kept->advice, advice);
+        assert_int_equal(kept->parts.count, rows[i].part_count);
+        assert_int_equal(strstr(kept->reason, "(a restore point)") != NULL, rows[i].names_point);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -435,6 +484,7 @@ int main(void)
         TEST(a_return_unloads_what_its_release_has_started),
         TEST(a_return_prepares_no_unit_that_it_unloads),
         TEST(a_point_stays_while_an_unchanged_job_has_failed),
+        TEST(failed_data_is_a_warning_without_parts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
