@@ -250,6 +250,7 @@ paths:
                   properties:
                     name: {type: string}
                     application: {type: string, description: "Its name, or empty."}
+                    applicationDirectory: {type: string, description: "Of a destroyed unit: the directory of its application."}
                     machineID: {type: string, description: "The home."}
                     hostname: {type: string}
                     directories: {$ref: Strings, description: "State directories and volumes, as in GET /homes."}

@@ -70,13 +70,44 @@ static int find(struct ctl *ctl, const char *path, const char *marks, enum appli
     return r == -ENOENT ? err_set(err, r, APPLICATIONS_TOO_OLD) : r;
 }
 
+/* The cluster knows a destroyed application only by the data that its units have left. Appends the one of the
+ * directory 'local' (or NULL), or else all that 'arg' names. A path of this host names no other directory. */
+static int find_destroyed(struct ctl *ctl, const char *arg, const char *local, json_t *found, struct err *err)
+{
+    _cleanup_(freep) char *wanted = normalize(arg);
+    _cleanup_(json_decrefp) json_t *list = NULL;
+    const int r = ctl_read_all(ctl, "data?destroyed=yes", "data", false, &list, err);
+    const bool is_local = local != NULL && (arg[0] == '.' || arg[0] == '/' ||
+                                            ctl_api_find(list, "applicationDirectory", local) != NULL);
+
+    JSON_FOREACH (data, list) {
+        const char *directory = ctl_api_text(data, "applicationDirectory");
+        _cleanup_(freep) char *stored = normalize(directory);
+
+        if (directory[0] == '\0' || (is_local ? !streq(directory, local) : !str_has_suffix(stored, wanted)))
+            continue;
+        if (ctl_api_find(found, "directory", directory) == NULL)
+            json_array_append_new(found, json_pack("{s:s, s:[]}", "directory", directory, "units"));
+        json_array_append(json_object_get(ctl_api_find(found, "directory", directory), "units"),
+                          json_object_get(data, "name"));
+    }
+    return r == -ENOENT ? 0 : r;
+}
+
+static bool is_destroyed(const json_t *application)
+{
+    return json_object_get(application, "id") == NULL;
+}
+
 static int refuse(const char *arg, const json_t *found)
 {
     _cleanup_(strbuf_done) struct strbuf choices = {0};
 
-    JSON_FOREACH (application, found)
-        strbuf_addf(&choices, "%s%s/ (ID %s/)", choices.size > 0 ? ", " : "",
-                    ctl_api_text(application, "directory"), ctl_api_text(application, "id"));
+    JSON_FOREACH (application, found) {
+        strbuf_addf(&choices, "%s%s/", choices.size > 0 ? ", " : "", ctl_api_text(application, "directory"));
+        if (!is_destroyed(application))
+            strbuf_addf(&choices, " (ID %s/)", ctl_api_text(application, "id"));
+    }
     if (choices.size > 0)
         return ctl_error("%s names several applications; give the directory or the ID of one: %s", arg,
                          choices.text);
@@ -171,6 +202,8 @@ static int resolve(struct ctl *ctl, const char *arg, enum application_use use)
 
     if (r == 0 && json_array_size(found) == 0)
         r = find(ctl, arg, NULL, use, lists, found, &err);
+    if (r == 0 && json_array_size(found) == 0 && use == APPLICATION_CLEAN)
+        r = find_destroyed(ctl, arg, local, found, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving application %s", arg);
     if (json_array_size(found) != 1)
@@ -189,7 +222,8 @@ static int resolve(struct ctl *ctl, const char *arg, enum application_use use)
     if (ctl->applications == NULL)
         ctl->applications = json_object();
     json_object_set_nocheck(ctl->applications, arg, application);
-    return local != NULL ? check_directory(application, arg, local, marks, use) : CTL_EXIT_DONE;
+    return local != NULL && !is_destroyed(application) ? check_directory(application, arg, local, marks, use)
+                                                       : CTL_EXIT_DONE;
 }
 
 int applications_resolve(struct ctl *ctl, const struct strlist *args, enum application_use use)

@@ -9,7 +9,14 @@
     "the leader's fleetd is too old for names of applications; upgrade all hosts to 3.0.0 or newer"
 
 /* What a verb does to the applications that it is given. */
-enum application_use { APPLICATION_READ, APPLICATION_CHANGE, APPLICATION_STOP, APPLICATION_DESTROY };
+enum application_use {
+    APPLICATION_READ,
+    APPLICATION_CHANGE,
+    APPLICATION_STOP,
+    APPLICATION_DESTROY,
+    /* Also finds a destroyed one, which has only "directory", and the "units" that have left data. */
+    APPLICATION_CLEAN,
+};
 
 bool application_is_argument(const char *arg);
 

@@ -14,7 +14,6 @@
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/clean.h"
-#include "fleetctl/verbs/move_state.h"
 #include "units/credentials/uses.h"
 #include "units/local_state/rules.h"
 
@@ -84,31 +83,6 @@ static bool has_only_own_data(const json_t *application, const json_t *move)
     return true;
 }
 
-/* A unit of the application that has taken part in the move; NULL: none has. */
-static const char *find_mover(const json_t *application, const json_t *move)
-{
-    const char *first = ctl_api_text(move, "unit"), *unit;
-    json_t *state;
-
-    if (ctl_api_flag(json_object_get(application, "units"), first) ||
-        ctl_api_find(json_object_get(application, "data"), "unit", first) != NULL)
-        return first;
-    json_object_foreach (json_object_get(move, "units"), unit, state)
-        if (ctl_api_flag(json_object_get(application, "units"), unit))
-            return unit;
-    return NULL;
-}
-
-/* The caller owns the text. */
-static char *describe_copy(struct ctl *ctl, const json_t *move)
-{
-    _cleanup_(freep) char *data = move_directories_text(move);
-    const char *what = move_is_kind(move, "restore-point") ? "restore point" : "old copy";
-
-    return xasprintf("the %s of %s on %s", move_is_in(move, "kept") ? "mirror" : what, data,
-                     ctl_hostname(ctl, clean_keeper(move)));
-}
-
 static int read_moves(struct ctl *ctl, const char *resource, json_t **ret)
 {
     struct err err = {0};
@@ -170,9 +144,9 @@ static void plan_application(struct ctl *ctl, const json_t *application, const j
     if (deletes_data(application))
         print_line("%s delete any earlier copy of that data that a restore has displaced", verb);
     JSON_FOREACH (move, moves) {
-        _cleanup_(freep) char *what = describe_copy(ctl, move);
+        _cleanup_(freep) char *what = application_describe_copy(ctl, move);
 
-        if (clean_has_copy(move) && find_mover(application, move) != NULL)
+        if (clean_has_copy(move) && application_find_mover(application, move) != NULL)
             print_line("%s %s %s", verb, has_only_own_data(application, move) ? "delete" : "keep", what);
     }
     JSON_FOREACH (credential, json_object_get(application, "credentials")) {
@@ -265,14 +239,13 @@ static bool delete_copies(struct ctl *ctl, const json_t *application, const json
     bool is_complete = true;
 
     JSON_FOREACH (move, moves) {
-        const char *unit = clean_has_copy(move) ? find_mover(application, move) : NULL;
-        _cleanup_(freep) char *what = describe_copy(ctl, move);
+        const char *unit = clean_has_copy(move) ? application_find_mover(application, move) : NULL;
 
         if (unit == NULL ||
             (has_only_own_data(application, move) && clean_copy(ctl, unit, move, true) == CTL_EXIT_DONE))
             continue;
         is_complete = is_complete && !has_only_own_data(application, move);
-        print_line("Kept %s; to delete it: fleetctl clean --what=moved %s", what, unit);
+        application_report_copy(ctl, move, unit);
     }
     return is_complete;
 }

@@ -3,10 +3,14 @@
 
 #include "fleetctl/applications/report.h"
 
+#include <errno.h>
+
 #include "base/alloc.h"
 #include "base/name_set.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/verbs/clean.h"
+#include "fleetctl/verbs/move_state.h"
 #include "units/requirements.h"
 
 static bool is_hosts(const json_t *data)
@@ -107,4 +111,54 @@ void applications_report_remains(const struct ctl *ctl, const char *verb)
             if (!ctl_api_flag(credential, APPLICATION_PURGE_KEY))
                 print_credential(verb, credential);
     }
+}
+
+/* ---- old copies ---- */
+
+const char *application_find_mover(const json_t *application, const json_t *move)
+{
+    const char *first = ctl_api_text(move, "unit"), *unit;
+    json_t *state;
+
+    if (ctl_api_flag(json_object_get(application, "units"), first) ||
+        ctl_api_find(json_object_get(application, "data"), "unit", first) != NULL)
+        return first;
+    json_object_foreach (json_object_get(move, "units"), unit, state)
+        if (ctl_api_flag(json_object_get(application, "units"), unit))
+            return unit;
+    return NULL;
+}
+
+char *application_describe_copy(struct ctl *ctl, const json_t *move)
+{
+    _cleanup_(freep) char *data = move_directories_text(move);
+    const char *what = move_is_kind(move, "restore-point") ? "restore point" : "old copy";
+
+    return xasprintf("the %s of %s on %s", move_is_in(move, "kept") ? "mirror" : what, data,
+                     ctl_hostname(ctl, clean_keeper(move)));
+}
+
+void application_report_copy(struct ctl *ctl, const json_t *move, const char *unit)
+{
+    _cleanup_(freep) char *what = application_describe_copy(ctl, move), *word = ssh_quote(unit);
+
+    print_line("Kept %s; to delete it: fleetctl clean --what=moved %s", what, word);
+}
+
+void applications_report_copies(struct ctl *ctl)
+{
+    _cleanup_(json_decrefp) json_t *moves = NULL;
+    struct err err = {0};
+    const int r = json_object_size(ctl->applications) > 0
+                      ? ctl_read_all(ctl, "moves", "moves", false, &moves, &err)
+                      : 0;
+    const char *arg;
+    json_t *application;
+
+    if (r < 0 && r != -ENOENT) /* An older leader has no moves. */
+        print_warning("old copies of the data may remain, and cannot be listed: %s", err_text(&err, r));
+    json_object_foreach (ctl->applications, arg, application)
+        JSON_FOREACH (move, moves)
+            if (clean_has_copy(move) && application_find_mover(application, move) != NULL)
+                application_report_copy(ctl, move, application_find_mover(application, move));
 }

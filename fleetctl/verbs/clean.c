@@ -314,8 +314,7 @@ static int clean_moved_application(struct ctl *ctl, char *arg, json_t *seen)
     _cleanup_(json_decrefp) json_t *moves = NULL;
     _cleanup_(strlist_done) struct strlist units = {0};
     struct err err = {0};
-    int worst = applications_resolve(ctl, &(struct strlist){.items = &arg, .count = 1}, APPLICATION_CHANGE),
-        r;
+    int worst = applications_resolve(ctl, &(struct strlist){.items = &arg, .count = 1}, APPLICATION_CLEAN), r;
 
     if (worst != CTL_EXIT_DONE)
         return worst;

@@ -277,6 +277,8 @@ static int take_down(struct ctl *ctl, const struct strlist *args, enum wait_for 
         r = purge_run(ctl, r);
     if (what == WAIT_DESTROY && ctl->selector.count == 0)
         applications_report_remains(ctl, "Kept");
+    if (what == WAIT_DESTROY && ctl->selector.count == 0 && !ctl->options.purge && r != CTL_EXIT_INTERRUPTED)
+        applications_report_copies(ctl);
     return r;
 }
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import test_application_status
+import test_applications
 import test_compose_apply
 from bench import Bench
 from fake_fleetd import MACHINES, Json
@@ -244,6 +245,34 @@ def test_clean_frees_the_failed_data_and_keeps_the_way_back(b: Bench) -> None:
         has_copies(b)
         b.expect(["clean", f"--what={what}", argument], 0, None if ids else "No failed release has left data of blog/\n", "")
         assert cleaned(b) == ids, (what, argument)
+
+
+def test_destroy_names_the_copies_that_stay(b: Bench) -> None:
+    test_applications.staging(b)
+    copy = {"from": "two", "phase": "done", "unit": "db.service", "directories": ["db"]}
+    first(b, "GET", "/moves", json={"moves": [copy | {"kind": "restore-point"}, copy | {"kind": "restore"},
+                                              copy | {"phase": "failed"}, copy | {"unit": "shop.service"}]})
+    said = b.expect(["destroy", "staging/"], 0, None, "")[1]
+    assert [line for line in said.splitlines() if "--what=moved" in line] == [
+        f"Kept the {what} of /var/lib/db on two; to delete it: fleetctl clean --what=moved db.service"
+        for what in ("restore point", "old copy")], said
+
+
+def test_clean_finds_a_destroyed_application(b: Bench) -> None:
+    here, found = os.path.realpath(f"{b.folder}/gone"), [2, 3]
+    for directories, argument, said, ids in ((["/a/gone"], "gone/", "", found), (["/a/gone"], "./gone/", "not found", []),
+                                             (["/a/gone"], "one/", "not found", []),
+                                             (["/a/gone", "/b/gone"], "gone/", "/a/gone/, /b/gone/", []),
+                                             (["/a/gone", "/b/gone"], "/a/gone/", "", found),
+                                             ([here, "/b/gone"], "gone/", "", found), (["/a/gone", here], "gone/", "", [])):
+        b.clean()
+        b.file("gone/README", "")
+        has_copies(b)
+        b.fake.on("GET", "/applications", json={"applications": []})
+        b.fake.on("GET", "/data", json={"data": [{"name": "other.service"}, *(
+            {"name": unit, "applicationDirectory": directory} for unit, directory in zip((WEB, DB), directories))]})
+        code, _, err = b.run("clean", "--what=failed", argument)
+        assert (code != 0) == bool(said) and said in err and cleaned(b) == ids, (directories, argument, err)
 
 
 # ---- Compose ----

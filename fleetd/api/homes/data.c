@@ -122,6 +122,7 @@ static json_t *kept_json(const struct registry *registry, const struct registry_
     json_t *json = home_json(registry, home, home->left_by), *directories = json_array(),
            *paths = json_array();
 
+    http_json_set_text(json, "applicationDirectory", application_directory(home->left_by));
     for (size_t i = 0; i < names->count; i++)
         json_array_append_new(names->items[i][0] == '/' ? paths : directories,
                               http_json_text(names->items[i]));
