@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "transfer/inventories/condition.h"
 #include "transfer/rounds/shadow.h"
+#include "transfer/users.h"
 
 #define LAST_PASS_MAX_MS (10 * 60000u)
 
@@ -114,6 +115,24 @@ static int sync_copies(const struct pass *pass, struct err *err)
     return 0;
 }
 
+/* 'running' is as in struct users_search. */
+static int check_sites(const struct pass *pass, const struct strlist *running, struct err *err)
+{
+    const struct users_search search = {.only_writers = true, .running = running};
+
+    for (size_t i = 0; i < pass->count; i++) {
+        struct err why = {0};
+        const int r = users_check(pass->shadows[i].data, &search, &why);
+
+        if (r < 0)
+            (void)err_set(err, r, "%s%s", why.text,
+                          r == -EBUSY ? ", and does not stop with the application: end that process" : "");
+        if (r < 0 || condition_check(pass->sites[i], err) < 0)
+            return site_blame(pass->sites[i], -EBUSY, err);
+    }
+    return 0;
+}
+
 /* The sync is done now, so that the stop need not wait for it. */
 int point_copy(struct site *sites, size_t count, struct err *err)
 {
@@ -124,9 +143,8 @@ int point_copy(struct site *sites, size_t count, struct err *err)
     for (size_t i = 0; i < count; i++)
         if (has_copy(&sites[i], SITE_COMPLETE))
             return site_blame(&sites[i], err_set(err, -EEXIST, "it has a copy from an earlier stop"), err);
-    for (size_t i = 0; i < pass.count; i++)
-        if (condition_check(pass.sites[i], err) < 0)
-            return site_blame(pass.sites[i], -EBUSY, err);
+    if (check_sites(&pass, sites[0].units, err) < 0)
+        return -EBUSY;
     if (shadows_approach(pass.shadows, pass.count, err) < 0 || sync_copies(&pass, err) < 0)
         return -EIO;
     for (size_t i = 0; i < pass.count; i++)
@@ -170,10 +188,8 @@ int point_finish(struct site *sites, size_t count, struct err *err)
 
     if (begin_pass(&pass, sites, count, err) < 0)
         return -EIO;
-    for (size_t i = 0; i < pass.count; i++)
-        if (site_check_writers(pass.shadows[i].data, NULL, err) < 0 ||
-            condition_check(pass.sites[i], err) < 0)
-            return site_blame(pass.sites[i], -EBUSY, err);
+    if (check_sites(&pass, NULL, err) < 0)
+        return -EBUSY;
     if (shadows_finish(pass.shadows, pass.count, LAST_PASS_MAX_MS, err) < 0 || sync_copies(&pass, err) < 0)
         return -EIO;
     for (size_t i = 0; i < pass.count; i++)

@@ -87,7 +87,8 @@ static bool may_work_for(unsigned pid, const struct strlist *units)
         read_cgroup(pid, &parts);
         for (size_t i = 0; i < parts.count; i++)
             if (strlist_has(units, parts.items[i]) || str_has_prefix(parts.items[i], "libpod-") ||
-                str_has_prefix(parts.items[i], "fleetd-") || str_has_prefix(parts.items[i], "fleet-"))
+                str_has_prefix(parts.items[i], "docker-") || str_has_prefix(parts.items[i], "fleetd-") ||
+                str_has_prefix(parts.items[i], "fleet-"))
                 return true;
     }
     return false;

@@ -58,6 +58,10 @@ def tried(status: int, *digests: str) -> Json:
     return {"after": 1, "digests": [digest[7:19] for digest in digests or [NEW]], "status": status, "reason": "why"}
 
 
+def in_vain(number: int, digest: str = NEW) -> Json:
+    return release(number, "rolled-back", digest, restorePoint={"outcome": "aborted", "stopped": 1, "reason": "a process uses it"})
+
+
 PLAN = f'plan({{mode: "update", minAge: "2d", now: {NOW}}} + .settings)'
 ABORTED = {"restorePoint": {"outcome": "aborted"}}
 UPDATED = [container(digest=NEW)]
@@ -101,6 +105,13 @@ def test_updates_decide_for_an_image(b: Bench) -> None:
         (wiki(own_undo, release(2, "failed", OTHER)), "due"),
         (wiki(release(2, "paused")), "waiting"),
         (wiki(release(2, created=NOW + 1)), "waiting"),
+        # A stop in vain.
+        (wiki(in_vain(2)), "due"),
+        (wiki(in_vain(2), attempt=tried(1)), "delayed"),
+        (wiki(in_vain(3), in_vain(2), attempt=tried(1)), "held"),
+        (wiki(in_vain(3), in_vain(2)), "held"),
+        (wiki(in_vain(3, OTHER), in_vain(2, OTHER)), "held"),
+        (wiki(release(4), in_vain(3), in_vain(2)), "due"),
         # Failed digests.
         *((wiki(release(2, verdict, NEW)), "failed") for verdict in ("rolled-back", "failed", "unknown")),
         (wiki(release(4, "done", THIRD), release(3, "rolled-back", OTHER), release(2, "rolled-back", NEW)), "failed"),

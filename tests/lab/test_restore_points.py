@@ -103,3 +103,24 @@ def test_a_failed_update_returns_with_its_data(cluster: Cluster) -> None:
         assert host.run(["sh", "-c", "ls -d /var/lib/.fleet-move-?????????????-*"], check=False).stdout == ""
     wait_until(lambda: cluster.ctl(first, "is-system-running", check=False).stdout, 60, "no problem to be left",
                accept=lambda state: state == "running\n")
+
+
+@lab_test(tier="slow", hosts=1)
+def test_a_foreign_writer_stops_nothing(cluster: Cluster) -> None:
+    host, holds = cluster.hosts[0], "exec sleep infinity 3>>/var/lib/wiki/log"
+
+    def update(version: int) -> subprocess.CompletedProcess[str]:
+        write(cluster, "web", f"Environment=VERSION={version}", f"ExecStart=/bin/sh -c '{holds}'", "StateDirectory=wiki",
+              "[X-Fleet]", "RollbackWithState=yes", "UpdateWatchSec=1")
+        return cluster.ctl(host, "apply", "/root/wiki", check=False, timeout=200)
+
+    # It writes to data that it does not name, but it stops with the application.
+    write(cluster, "logger", f"ExecStart=/bin/sh -c 'until [ -d /var/lib/wiki ]; do sleep 1; done; {holds}'", "[X-Fleet]",
+          "UpdateWatchSec=1")
+    assert_ends(update(1), 0)
+    host.run(["systemd-run", "--unit=foreign", "-p", "Type=exec", "sh", "-c", holds])
+    before = host.run(["systemctl", "show", "-p", "InvocationID", "web"]).stdout
+    assert_ends(update(2), 1, "was not updated", "of foreign.service uses it")
+    assert host.run(["systemctl", "show", "-p", "InvocationID", "web"]).stdout == before
+    host.systemctl("stop", "foreign")
+    assert_ends(update(2), 0, "made a restore point")

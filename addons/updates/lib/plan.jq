@@ -64,6 +64,9 @@ def hold($app; $settings):
     then "it may be a new major version of the database, which converts the data: write the major version into the tag"
     elif $app.hasData and all(.containers[]; .withState == null)
     then "it may migrate the application's data: set RollbackWithState= of \(.unit) to yes or no"
+    elif $app | stops_in_vain
+    then "the last two updates have stopped the application in vain; remove the cause, and run fleetctl release "
+         + "\([.containers[].name] | join(" ")): \($app.releases[0].restorePoint.reason | plain)"
     elif .unmarked != [] then "\(.unmarked[0]) has the same image, and would stay behind: give it AutoUpdate=registry, too"
     else null
     end;
@@ -87,7 +90,7 @@ def outcome($app; $failures; $named; $settings):
     | ($app | obstacle($settings)) as $obstacle
     | if .refusal then ["delayed", "\(.image) could not be checked: \(.refusal)"]
       elif .digest == null then ["unchecked", "the application is not running"]
-      elif $was_tried and ($release == null or ($release | is_aborted))
+      elif $was_tried and ($release == null or (($release | is_aborted) and ($app | stops_in_vain | not)))
            and (is_current | not) then ["delayed", "the release of \(.image) could not begin: \($app.attempt.reason)"]
       elif $is_open then ["held", "its rollout has not ended: see fleetctl list-rollouts"]
       elif is_current and (($has_failed | not) or (($app | is_running) and ($was_tried | not)))

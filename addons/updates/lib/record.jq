@@ -11,6 +11,8 @@ def is_own: .message | startswith("automatic update to ");
 
 # Without a restore point, the image has not run.
 def is_aborted: .restorePoint.outcome == "aborted";
+# Once, it may have been a reboot. Twice, the obstacle is on a host, and another night would only bring another outage.
+def stops_in_vain: all(.releases[0, 1]; is_aborted and .restorePoint.stopped != null);
 def is_open: .verdict | IN("running", "paused");
 def is_users_rollback: .kind == "rollback" and .message != ROLLBACK_MESSAGE;
 

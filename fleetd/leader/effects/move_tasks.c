@@ -98,6 +98,21 @@ static bool forces(const struct leader *leader, const struct registry_move *move
     return false;
 }
 
+/* A round freezes further units. The first pass of a restore point accepts each writer that the stop ends. */
+static void list_units(const struct registry *registry, const struct registry_move *move, enum move_task task,
+                       struct strlist *ret)
+{
+    const struct registry_point *point =
+        task == MOVE_TASK_COPY_POINT ? registry_point_over(registry, &move->group) : NULL;
+
+    if (point != NULL)
+        point_add_instances(registry, point->set, ret);
+    else
+        strlist_copy(ret, &move->group.units);
+    if (task == MOVE_TASK_SEND_ROUND)
+        sharers_add_frozen(registry, move->from, &move->group.directories, ret);
+}
+
 static int ask(struct asked *asked, const struct effect *effect, struct err *err)
 {
     static const uint8_t no_key[FINGERPRINT_SIZE];
@@ -108,7 +123,7 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     Fleet__StreamPeer peer = FLEET__STREAM_PEER__INIT;
     uint64_t timeout_ms = effect->move_task == MOVE_TASK_PROGRESS ? PROGRESS_MS : TASK_MS;
     char key[2 * FINGERPRINT_SIZE + 1] = "";
-    _cleanup_(strlist_done) struct strlist needs = {0}, frozen = {0};
+    _cleanup_(strlist_done) struct strlist needs = {0}, units = {0};
 
     if (move == NULL)
         return err_set(err, -ENOENT, "the move has ended");
@@ -125,12 +140,9 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     task.n_needs = needs.count;
     if (effect->move_task == MOVE_TASK_COPY_POINT)
         timeout_ms = TRANSFER_MS;
-    if (effect->move_task == MOVE_TASK_SEND_ROUND) {
-        strlist_copy(&frozen, &move->group.units);
-        sharers_add_frozen(registry, move->from, &move->group.directories, &frozen);
-        query.units = frozen.items;
-        query.n_units = frozen.count;
-    }
+    list_units(registry, move, effect->move_task, &units);
+    query.units = units.items;
+    query.n_units = units.count;
     if (move_task_has_stream(effect->move_task)) {
         const struct registry_machine *other =
             registry_machine(registry, move_task_receives(effect->move_task) ? move->from : move->to);
