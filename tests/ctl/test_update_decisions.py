@@ -37,7 +37,7 @@ def seen(digest: str = NEW, age: int = 2 * DAY, name: str = "web", image: str = 
 def release(number: int, verdict: str = "done", *digests: str, **members: Any) -> Json:
     message = "automatic update to " + " ".join(digest[7:19] for digest in digests) if digests else ""
     return {"number": number, "kind": "release" if digests else "apply", "verdict": verdict, "message": message, "created": 0,
-            "units": [{"name": "web"}]} | members
+            "user": "uid 0 on node1", "units": [{"name": "web"}]} | members
 
 
 def history(digest: str, number: int = 2, **members: Any) -> Json:
@@ -127,6 +127,9 @@ def test_updates_decide_for_an_image(b: Bench) -> None:
         (wiki(release(3), release(2, "rolled-back", NEW), containers=UPDATED, notices=[FAILED]), "current"),
         (wiki(containers=[container(digest=NEW), job]), "current"),
         (wiki(containers=[container(isJob=True)]), "due"),
+        # The add-on's message from another user.
+        *((wiki(release(2, "rolled-back", NEW, user=user)), "due") for user in ("client ci", "client uid 0", "ann (uid 1) on a")),
+        (wiki(own_undo | {"user": "client ci"}, release(2, "failed", OTHER)), "waiting"),
         # After tonight's release.
         (wiki(release(2, "done", NEW), attempt=tried(0), containers=UPDATED), "updated"),
         (wiki(release(2, "done", NEW), attempt=tried(1), containers=UPDATED), "failed"),

@@ -7,14 +7,17 @@ include "text";
 # The record outlasts the histories, so the add-on writes its digests into the message.
 def release_message($digests): "automatic update to " + ($digests | map(short) | unique | join(" "));
 def ROLLBACK_MESSAGE: "automatic update has failed";
-def is_own: .message | startswith("automatic update to ");
+
+# Any client can state such a message. Only the user is authenticated, and the add-on runs as root on a host.
+def own_message: if .user | test("\\Auid 0( on |\\z)") then .message else "" end;
+def is_own: own_message | startswith("automatic update to ");
 
 # Without a restore point, the image has not run.
 def is_aborted: .restorePoint.outcome == "aborted";
 # Once, it may have been a reboot. Twice, the obstacle is on a host, and another night would only bring another outage.
 def stops_in_vain: all(.releases[0, 1]; is_aborted and .restorePoint.stopped != null);
 def is_open: .verdict | IN("running", "paused");
-def is_users_rollback: .kind == "rollback" and .message != ROLLBACK_MESSAGE;
+def is_users_rollback: .kind == "rollback" and own_message != ROLLBACK_MESSAGE;
 
 # The revisions with which a release has given a container another digest.
 def image_changes($histories):

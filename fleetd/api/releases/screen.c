@@ -9,6 +9,7 @@
 #include "units/name.h"
 
 #define OTHER_UNIT      "another unit"
+#define OTHER_WARNING   "only an operator can read a warning about another unit"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
 
 /* Whether such a unit exists plays no part. Otherwise a client could find units by the echo of its --message.
@@ -31,6 +32,21 @@ static char *hide_names(const struct api_request *request, const char *text)
         at += strlen(word);
     }
     return strbuf_take(&result);
+}
+
+/* A check quotes the files of the units that it names: their ports, paths, services and applications. */
+static void hide_warnings(const struct api_request *request, json_t *warnings)
+{
+    json_t *warning;
+    size_t i;
+
+    json_array_foreach (warnings, i, warning) {
+        const char *text = json_string_value(warning) ?: "";
+        _cleanup_(freep) char *shown = text[0] != '\0' ? hide_names(request, text) : NULL;
+
+        if (shown != NULL && !streq(shown, text))
+            json_string_set_nocheck(warning, OTHER_WARNING);
+    }
 }
 
 /* fleetctl needs these to know how to wait for the unit. */
@@ -78,6 +94,7 @@ static void screen(const struct api_request *request, json_t *json, bool is_jour
             json_object_del(json, key);
     }
     keep_kind_options(json_object_get(json, "options"));
+    hide_warnings(request, json_object_get(json, "warnings"));
     json_object_foreach (json, key, value)
         screen(request, value, is_journal || streq(key, "entries") || streq(key, "journal"));
 }

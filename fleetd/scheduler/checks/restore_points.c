@@ -233,6 +233,17 @@ static bool excludes_any(const struct members *members, const char *word)
     return false;
 }
 
+static void warn_of_idle_words(struct unit_change *first, const struct members *members,
+                               const struct member *member)
+{
+    const struct strlist *words = &member->requirements->point.excluded;
+
+    for (size_t i = 0; i < words->count; i++)
+        if (!excludes_any(members, words->items[i]))
+            change_warn(first, "RollbackExclude=%s of %s matches no data of the application", words->items[i],
+                        member->name);
+}
+
 static void warn_of_application(const struct unit_changes *changes, struct unit_change *first)
 {
     _cleanup_(members_done) struct members members = list_members(changes, first);
@@ -248,11 +259,10 @@ static void warn_of_application(const struct unit_changes *changes, struct unit_
         warn_of_foreign_data(changes, first, member);
     }
     list_excluded(&members, &excluded);
-    for (const struct member *member = members.items; member < members.items + members.count; member++)
+    for (const struct member *member = members.items; member < members.items + members.count; member++) {
         warn_of_host_data(changes, first, member, &excluded);
-    for (size_t i = 0; i < excluded.count; i++)
-        if (!excludes_any(&members, excluded.items[i]))
-            change_warn(first, "RollbackExclude=%s matches no data of the application", excluded.items[i]);
+        warn_of_idle_words(first, &members, member);
+    }
 }
 
 /* The author of a file learns this when the option arrives, and again with each update. */

@@ -460,6 +460,32 @@ static void a_releaser_follows_only_its_own_update_in_one_stop(void **state)
     assert_int_equal(undo(world, ""), 403);
 }
 
+static void a_warning_quotes_only_the_releasers_own_files(void **state)
+{
+    static const struct {
+        const char *lines, *secret;
+    } rows[] = {
+        {"Announce=4711\n[Container]\nNetwork=host\n", "4711"},
+        {"[Container]\nNetwork=backstage\n", "backstage"},
+        {"RollbackExclude=volume:archive\n", "archive"},
+    };
+
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(rows); i++) {
+        const bool is_own = i % 2 == 1;
+        _cleanup_(freep) char *file = xasprintf(CONTAINER("cache", "cache:1") "[X-Fleet]\nReleasedBy=%s\n%s",
+                                                is_own ? "ci" : "other", rows[i / 2].lines);
+        struct world *world;
+
+        setup((void **)&world);
+        apply(world, "/shop", WEB, WEB_FILE("shop:1") "RollbackWithState=yes\n", "cache.service", file, NULL);
+        release(world, "v2", DIGEST("a"));
+        if ((strstr(world->body, rows[i / 2].secret) != NULL) != is_own ||
+            (!is_own && strstr(world->body, "only an operator can read a warning") == NULL))
+            fail_msg("case %zu: %s", i, world->body);
+        world_teardown((void **)&world);
+    }
+}
+
 static void a_releaser_undoes_only_its_own_releases(void **state)
 {
     struct world *world = *state;
@@ -927,6 +953,7 @@ int main(void)
         SHOP(released_by_needs_a_tag),
         SHOP(a_releaser_chooses_only_the_tag),
         SHOP(a_releaser_rolls_back_only_among_releases),
+        cmocka_unit_test(a_warning_quotes_only_the_releasers_own_files),
         SHOP(a_releaser_undoes_only_its_own_releases),
         SHOP(a_releaser_follows_only_its_own_update_in_one_stop),
         SHOP(a_releaser_rolls_no_release_past_its_canary),
