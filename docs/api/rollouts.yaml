@@ -173,7 +173,8 @@ paths:
       operationId: listRestorePoints
       summary: List the updates in one stop and the restore points (RollbackWithState=), the oldest first
       description: >-
-        An ended one is listed until its application's next update. A releaser gets those whose releases have changed one of its
+        An ended one is listed as long as its release, or with the outcome done or failed until its application's next update.
+        A releaser gets those whose releases have changed one of its
         units, without directories, and without texts about other units.
       x-role: viewer
       x-releaser: true

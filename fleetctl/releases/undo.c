@@ -173,8 +173,8 @@ static void print_loss(const struct undo *undo)
     JSON_FOREACH (part, json_object_get(point, "parts")) {
         _cleanup_(freep) char *data = move_directories_text(part);
 
-        print_line("  %s on %s goes back", data[0] != '\0' ? data : "the data",
-                   ctl_api_text(part, "hostname"));
+        print_line("  %s on %s %s back", data[0] != '\0' ? data : "the data", ctl_api_text(part, "hostname"),
+                   json_array_size(json_object_get(part, "directories")) > 1 ? "go" : "goes");
     }
     if (since_ms > 0)
         print_line("  all units stop, and all writes since %s (%s ago) are discarded; the present data is "

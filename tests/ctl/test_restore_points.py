@@ -35,8 +35,8 @@ def point(phase: str, outcome: str = "", **more: Any) -> Json:
             "open": phase not in ("kept", "ended"), "opened": outcome in ("done", "failed"), "doing": phase, "reason": "",
             "remark": "", "leak": "", "created": 1, "stopped": 1800000000000,
             "units": [web, {"name": DB, "change": "unchanged"}, {"name": OLD, "change": "removed"}],
-            "parts": [{"hostname": host, "units": [unit], "directories": [name]}
-                      for host, unit, name in (("node3", WEB, "web"), ("node2", DB, "volume:db"))], **more}
+            "parts": [{"hostname": host, "units": [unit], "directories": names}
+                      for host, unit, names in (("node3", WEB, ["web"]), ("node2", DB, ["volume:db", "log"]))], **more}
 
 
 def goes(b: Bench, *states: Json | int) -> None:
@@ -154,7 +154,8 @@ def with_person(b: Bench, answer: bytes, *args: str) -> int:
 
 
 def test_rollback_with_state_says_what_it_discards(b: Bench) -> None:
-    plan = [f"  {WEB} goes back from revision 8 to 7\n", "  /var/lib/web on node3 goes back\n", f"all writes since {SINCE}"]
+    plan = [f"  {WEB} goes back from revision 8 to 7\n", "  /var/lib/web on node3 goes back\n",
+            "  volume:db, /var/lib/log on node2 go back\n", f"all writes since {SINCE}"]
     returns(b, point("ended", "undone"), discardsSince=1800000000000)
     b.expect(["rollback", "--with-state", "--dry-run", "shop/"], 0, ["shop/: would undo release 7", *plan], "")
     assert not changes(b)

@@ -44,6 +44,7 @@ static void find_stuck_rollout(const struct scheduler *scheduler, const struct r
                                struct findings *out)
 {
     const struct registry_revision *rollout = stuck_rollout(unit);
+    const struct registry_point *point = registry_open_point_of(scheduler->registry, unit->name);
     _cleanup_(freep) char *reason = NULL, *argument = NULL, *way_back = NULL;
     struct finding *finding;
 
@@ -55,7 +56,10 @@ static void find_stuck_rollout(const struct scheduler *scheduler, const struct r
     finding = findings_add(out, PROBLEM_ROLLOUT_STUCK, "",
                            xasprintf("revision %u is paused: %s", rollout->number, reason));
     finding->since_wall_ms = rollout->changed_wall_ms;
-    if (scheduler_pause_outlook(scheduler, unit->name) == PAUSE_CAUSE_GONE)
+    if (point != NULL) /* It refuses the other remedies. */
+        finding->advice =
+            xasprintf("fleetctl status %s/", point_application_name(scheduler->registry, point->set));
+    else if (scheduler_pause_outlook(scheduler, unit->name) == PAUSE_CAUSE_GONE)
         finding->advice = problem_advice("fleetctl resume %s", unit->name);
     else if (way_back != NULL)
         finding->advice = TAKE_PTR(way_back);

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/problems/findings.h"
+#include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/state.h"
 
 struct point_run *point_run_find(const struct scheduler *scheduler, const struct registry_point *point)
@@ -58,12 +59,27 @@ static const char *speaker_of(const struct registry *registry, const struct regi
     return "";
 }
 
+static char *status_advice(const struct scheduler *scheduler, const struct registry_point *point)
+{
+    return xasprintf("fleetctl status %s/", point_application_name(scheduler->registry, point->set));
+}
+
+/* The unit's open problem "rollout-stuck"; NULL: it has none. */
+static const struct problem *find_stuck(const struct scheduler *scheduler, const char *unit)
+{
+    const struct problem *problem = scheduler_problems(scheduler, PROBLEM_ROLLOUT_STUCK);
+
+    while (problem != NULL && !streq(problem->unit, unit))
+        problem = problem->next;
+    return problem;
+}
+
 bool point_find_problems(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct findings *out)
 {
     const struct registry_point *point = registry_open_point_of(scheduler->registry, unit->name);
     const struct point_run *run = point != NULL ? point_run_find(scheduler, point) : NULL;
-    struct finding *finding;
+    const struct problem *older;
 
     if (point == NULL ||
         (!point_closes_routes(point) && registry_holding_point(scheduler->registry, unit, NULL) == NULL))
@@ -71,14 +87,13 @@ bool point_find_problems(const struct scheduler *scheduler, const struct registr
     if (out == NULL)
         return true;
     out->is_suspended = true;
-    if (run == NULL || !run->is_overdue || !streq(unit->name, speaker_of(scheduler->registry, point)))
-        return true;
-    finding = findings_add(out, PROBLEM_ROLLOUT_STUCK, "", point_describe(scheduler, point));
-    if (run->remedy.text[0] != '\0')
-        finding->advice = xstrdup(run->remedy.text);
-    else
-        finding->advice =
-            xasprintf("fleetctl status %s/", point_application_name(scheduler->registry, point->set));
+    older = find_stuck(scheduler, unit->name);
+    if (run != NULL && run->is_overdue && streq(unit->name, speaker_of(scheduler->registry, point)))
+        findings_add(out, PROBLEM_ROLLOUT_STUCK, "", point_describe(scheduler, point))->advice =
+            run->remedy.text[0] != '\0' ? xstrdup(run->remedy.text) : status_advice(scheduler, point);
+    else if (older != NULL) /* The open point refuses its remedy. */
+        findings_add(out, PROBLEM_ROLLOUT_STUCK, "", xstrdup(older->reason))->advice =
+            status_advice(scheduler, point);
     return true;
 }
 

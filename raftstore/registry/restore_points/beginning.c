@@ -88,13 +88,26 @@ static void record_application(const struct registry *registry, struct registry_
         record(point, unit);
 }
 
-/* Only the result of the application's last update is kept. */
+/* The verdict of a release says that it is done or has failed. Any other outcome is only in its point. */
+static bool explains_release(const struct registry *registry, const struct registry_point *point)
+{
+    const struct release_list *releases;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    if (point->outcome == POINT_DONE || point->outcome == POINT_FAILED)
+        return false;
+    registry_set_key(point->set, id);
+    releases = registry_releases(registry, id);
+    return releases != NULL && release_list_find(releases, point->release) != NULL;
+}
+
 static void forget_ended(struct registry *registry, uint64_t set)
 {
     struct registry_point *point, *next;
 
     DL_FOREACH_SAFE (registry->points, point, next)
-        if (point->set == set && point->phase == POINT_ENDED && point->part_count == 0)
+        if (point->set == set && point->phase == POINT_ENDED && point->part_count == 0 &&
+            !explains_release(registry, point))
             points_forget(registry, point);
 }
 

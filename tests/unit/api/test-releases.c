@@ -423,6 +423,14 @@ static void fail_point(struct world *world, const char *reason)
     world_apply(world, &command);
 }
 
+static unsigned get_newest_point(struct world *world)
+{
+    _cleanup_(freep) char *resource =
+        xasprintf("restore-points?id=%" PRIu64, registry_points(world->registry)->prev->id);
+
+    return send_as(world, &ci, "GET", resource, NULL);
+}
+
 static void a_releaser_follows_only_its_own_update_in_one_stop(void **state)
 {
     static const struct {
@@ -442,7 +450,7 @@ static void a_releaser_follows_only_its_own_update_in_one_stop(void **state)
         release(world, "v2", DIGEST("a"));
         assert_has(world, "\"restorePoint\"");
         fail_point(world, texts[i].reason);
-        assert_int_equal(send_as(world, &ci, "GET", "restore-points", NULL), 200);
+        assert_int_equal(get_newest_point(world), 200);
         assert_has(world, "\"outcome\":\"aborted\"");
         assert_int_equal(strstr(world->body, "no such image") != NULL, texts[i].is_shown);
         assert_lacks(world, HIDDEN);
@@ -455,7 +463,7 @@ static void a_releaser_follows_only_its_own_update_in_one_stop(void **state)
     apply(world, "/shop", HIDDEN "-db.service",
           OTHER_FILE(HIDDEN "-db") "RollbackWithState=yes\n[Container]\nUser=1\n", NULL);
     assert_non_null(registry_open_points(world->registry));
-    send_as(world, &ci, "GET", "restore-points", NULL);
+    get_newest_point(world);
     assert_has(world, "\"restorePoints\":[]");
     assert_int_equal(undo(world, ""), 403);
 }

@@ -61,7 +61,7 @@ static void apply_second(struct world *world, const char *request_id)
 
 static const struct registry_point *point_of(const struct world *world)
 {
-    return registry_points(world->registry);
+    return registry_points(world->registry) != NULL ? registry_points(world->registry)->prev : NULL;
 }
 
 /* As the leader does. */

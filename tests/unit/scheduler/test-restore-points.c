@@ -471,6 +471,52 @@ static void failed_data_is_a_warning_without_parts(void **state)
     }
 }
 
+static void a_return_advises_no_second_rollback(void **state)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2) "Announce=80\n", NULL);
+    web_fails();
+    pass(UPDATE_MS);
+    assert_string_equal(scheduler_problems(w->scheduler, PROBLEM_ROLLOUT_STUCK)->advice,
+                        "fleetctl rollback --with-state shop/");
+    user_returns(true);
+    host("a")->fails[MOVE_TASK_EXCHANGE_POINT] = true;
+    for (unsigned steps = 0; steps < 40; steps++) {
+        if (steps == 20) /* It knows only the kind and the reason of the problem. */
+            gets_new_leader("abc");
+        pass(STEP_MS);
+        assert_string_equal(scheduler_problems(w->scheduler, PROBLEM_ROLLOUT_STUCK)->advice,
+                            "fleetctl status shop/");
+    }
+    assert_int_equal(point()->phase, POINT_EXCHANGING);
+}
+
+/* ---- the record ---- */
+
+static void an_outcome_lasts_as_long_as_its_release(void **state)
+{
+    static const struct {
+        const char *story, *outcomes;
+    } rows[] = {
+        {"ggg", "3 done; 4 done; "},
+        {"ffgg", "2 returned; 3 returned; 4 done; 5 done; "},
+        {"uggg", "2 undone; 4 done; 5 done; "},
+        {"fgggggggggggggggggggggggggggggggg", "33 done; 34 done; "},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(strbuf_done) struct strbuf text = {0};
+
+        if (i > 0)
+            world_done(w);
+        begin_shop();
+        releases(rows[i].story);
+        for (const struct registry_point *p = registry_points(w->registry); p != NULL; p = p->next)
+            strbuf_addf(&text, "%u %s; ", p->release, point_outcome_to_string(p->outcome));
+        assert_string_equal(text.text, rows[i].outcomes);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -485,6 +531,8 @@ int main(void)
         TEST(a_return_prepares_no_unit_that_it_unloads),
         TEST(a_point_stays_while_an_unchanged_job_has_failed),
         TEST(failed_data_is_a_warning_without_parts),
+        TEST(a_return_advises_no_second_rollback),
+        TEST(an_outcome_lasts_as_long_as_its_release),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
