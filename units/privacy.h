@@ -5,6 +5,7 @@
 #include "units/requirements.h"
 
 /* Before "UNIT PORT...", in a query for a host's credentials: another port on which UNIT listens, or 0. */
+#define OPEN_PORT_UDP          0x10000u /* Added to the number of a UDP port, in the query and in its reply. */
 #define OPEN_PORT_QUERY_PREFIX "open-port:"
 #define OPEN_PORT_KEY          "openPort"
 

@@ -119,6 +119,24 @@ def test_each_run_has_its_network_and_archive(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "job.timer", "job.service")
 
 
+@lab_test(tier="long", deadline_s=300)
+def test_only_a_bridge_of_fleet_lets_data_return_by_itself(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry_of(cluster)
+    podman(host, "network", "create", "shared")
+    for name, lines, returns in (("own", [], True), ("taken", ["NetworkName=shared"], False),
+                                 ("lan", ["Driver=macvlan", "Subnet=192.0.2.0/24"], False)):
+        write_quadlet(host, f"{name}/{name}.network", *lines)
+        options = (f"Network={name}.network", f"Volume={name}:/data")
+        write(cluster, f"{name}/{name}-web", *options, "[X-Fleet]", "RollbackWithState=yes")
+        ctl(cluster, "apply", f"/root/{name}")
+        write(cluster, f"{name}/{name}-web", *options, "Exec=false", "[X-Fleet]", "RollbackWithState=yes")
+        output = ctl(cluster, "apply", f"/root/{name}", status=1)
+        assert ("no write is lost" in output) == returns, output
+        assert (f"is in the network of {name}.network" in output) != returns, output
+        ctl(cluster, "destroy", f"{name}/")
+
+
 @lab_test(tier="long", deadline_s=240)
 def test_the_digest_follows_the_tag_between_lists(cluster: Cluster) -> None:
     registry, image = registry_of(cluster), Image("moving")

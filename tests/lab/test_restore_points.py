@@ -22,6 +22,8 @@ if schema.exists() and int(schema.read_text()) > version:
     sys.exit("the data is too new")
 schema.write_text(str(version))
 other = socket.create_server(("", 3000) if os.environ.get("OTHER") == "3000" else ("127.0.0.1", 0))
+datagrams = socket.socket(type=socket.SOCK_DGRAM)
+datagrams.bind(("", int(os.environ["PORT"])) if os.environ.get("OTHER") == "udp" else ("127.0.0.1", 0))
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(status)
@@ -38,7 +40,7 @@ def write(cluster: Cluster, name: str, *lines: str) -> None:
 
 
 def apply(cluster: Cluster, version: int, status: int = 200, migration: str = "true", ports: str = "yes",
-          other_port: int = 0) -> subprocess.CompletedProcess[str]:
+          other_port: str = "") -> subprocess.CompletedProcess[str]:
     server = ["Announce=8080", "DynamicPort=yes", f"PrivatePorts={ports}", "UpdateWatchSec=1"]
     write(cluster, "db", "ExecStart=/usr/bin/python3 -S /srv/wiki.py 1000 200", "StateDirectory=db", "[X-Fleet]", *server,
           "MirrorIntervalSec=2")
@@ -93,10 +95,11 @@ def test_a_failed_update_returns_with_its_data(cluster: Cluster) -> None:
     assert_ends(cluster.ctl(first, "rollback", "--with-state", "wiki/", check=False), 1, "has returned")
 
     # A port that no file names is a way in, too.
-    assert_ends(apply(cluster, 2, other_port=3000), 0)
-    assert_ends(apply(cluster, 6, 500), 1, "web.service listens on port 3000", "rollback --with-state wiki/")
-    assert_ends(cluster.ctl(first, "rollback", "--with-state", "wiki/", check=False, timeout=100), 0)
-    assert_version(cluster, 2)
+    for port, words in (("3000", "port 3000 of"), ("udp", "/udp of")):
+        assert_ends(apply(cluster, 2, other_port=port), 0)
+        assert_ends(apply(cluster, 6, 500), 1, "web.service listens on port", words, "rollback --with-state wiki/")
+        assert_ends(cluster.ctl(first, "rollback", "--with-state", "wiki/", check=False, timeout=100), 0)
+        assert_version(cluster, 2)
 
     cluster.ctl(first, "clean", "--what=moved", "wiki/")
     for host in cluster.hosts:

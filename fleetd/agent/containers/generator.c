@@ -180,7 +180,7 @@ static int update_input(struct preparation *p, struct container_state *state, st
     if (!streq(input.key, state->input.key) || translation != state->translation) {
         podman_task_free(TAKE_PTR(state->task));
         free(TAKE_PTR(state->service));
-        strlist_done(&state->differing);
+        strlist_done(&state->resource_notes);
         state->next_resource = 0;
         strlist_done(&state->bridges);
         state->has_bridges = state->has_secrets = false;

@@ -59,6 +59,20 @@ char *container_warning(const struct revision *written)
     return strlist_join(&parts, "; ");
 }
 
+char *container_leak(const struct revision *written)
+{
+    _cleanup_(strlist_done) struct strlist networks = {0}, ports = {0};
+
+    written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_OUTSIDE, &networks);
+    written_unit_select(revision_tokens(written), PRIVATE_STEP ":" PRIVATE_FOREIGN, &ports);
+    if (networks.count > 0)
+        return xasprintf("is in the network of %s, which is no bridge that fleet has made",
+                         networks.items[0]);
+    if (ports.count > 0)
+        return xasprintf("has the open port %s, because another program has listened there", ports.items[0]);
+    return xstrdup("");
+}
+
 bool container_is_unit(const struct revision *written)
 {
     _cleanup_(strlist_done) struct strlist generated = {0};

@@ -12,6 +12,7 @@
 #define NOTE_EXPOSED   "exposed="   /* A UDP port of the image that AllPorts=yes serves. */
 #define NOTE_UNSERVED  "unserved="  /* The first such port beyond EXPOSED_PORTS_MAX. */
 #define NOTE_DIFFERS   "differs="   /* A .network or .volume file that differs from what the host has. */
+#define NOTE_OUTSIDE   "outside="   /* A .network file whose network is no bridge that fleet has made. */
 #define NOTE_NAME      "name="      /* Podman's name of the container. */
 #define NOTE_POD       "pod="       /* Podman's name of the pod, in the pod's own unit. */
 
@@ -27,6 +28,9 @@ char *container_note(const char *kind, const char *value);
 
 /* For people; "": there is nothing to say. */
 char *container_warning(const struct revision *written);
+
+/* How others can reach it although its file does not show that, as in UnitReport; "": they cannot. */
+char *container_leak(const struct revision *written);
 
 /* Whether it was made of a Quadlet file. */
 bool container_is_unit(const struct revision *written);

@@ -45,6 +45,7 @@ enum prepare_result container_check_volumes(struct preparation *p, struct contai
 }
 
 #define CHECKSUM_FORMAT "checksum {{index .Labels \"" INPUT_CHECKSUM_LABEL "\"}}"
+#define DRIVER_FORMAT   "driver {{.Driver}}"
 #define OPTIONS_FORMAT                                                 \
     "options Driver={{.Driver}} Device={{index .Options \"device\"}} " \
     "Type={{index .Options \"type\"}} Options={{index .Options \"o\"}} ."
@@ -74,6 +75,16 @@ static bool lacks_options(const struct input_file *file, const char *output)
     return false;
 }
 
+static void add_note(struct container_state *state, const char *kind, const struct input_file *file)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < state->resource_notes.count; i++)
+        count += str_has_prefix(state->resource_notes.items[i], kind);
+    if (count < NOTES_MAX)
+        strlist_take(&state->resource_notes, container_note(kind, file->source));
+}
+
 static enum prepare_result make_resource(struct preparation *p, struct container_state *state,
                                          const struct input_file *file)
 {
@@ -82,7 +93,7 @@ static enum prepare_result make_resource(struct preparation *p, struct container
     _cleanup_(freep) char *doing = xasprintf("checking the %s %s", kind, file->resource),
                           *what = xasprintf("create the %s of %s", kind, file->source),
                           *verb = xasprintf("-%s inspect", kind);
-    _cleanup_(strlist_done) struct strlist checksums = {0};
+    _cleanup_(strlist_done) struct strlist checksums = {0}, drivers = {0};
     enum prepare_result result;
     struct err err = {0};
 
@@ -91,14 +102,17 @@ static enum prepare_result make_resource(struct preparation *p, struct container
     service = container_resource_service(generated, file, p->written.directory);
     podman_add_command(service, &state->options, verb,
                        file->kind == QUADLET_VOLUME ? CHECKSUM_FORMAT "{{println}}" OPTIONS_FORMAT
-                                                    : CHECKSUM_FORMAT,
+                                                    : CHECKSUM_FORMAT "{{println}}" DRIVER_FORMAT,
                        PODMAN_ARGUMENTS("--", file->resource));
     result = container_run(p, state, service, doing, what);
     if (result != PREPARE_DONE)
         return result;
     podman_output_values(state->output, "checksum", &checksums);
     if (checksums.count > 0 ? !strlist_has(&checksums, file->checksum) : lacks_options(file, state->output))
-        strlist_take(&state->differing, container_note(NOTE_DIFFERS, file->source));
+        add_note(state, NOTE_DIFFERS, file);
+    podman_output_values(state->output, "driver", &drivers);
+    if (file->kind == QUADLET_NETWORK && (checksums.count == 0 || !strlist_has(&drivers, "bridge")))
+        add_note(state, NOTE_OUTSIDE, file);
     return PREPARE_DONE;
 }
 
@@ -112,8 +126,8 @@ enum prepare_result container_make_resources(struct preparation *p, struct conta
         if (result != PREPARE_DONE)
             return result;
     }
-    for (size_t i = 0; i < state->differing.count && i < NOTES_MAX; i++)
-        prepare_use(p, state->differing.items[i]);
+    for (size_t i = 0; i < state->resource_notes.count; i++)
+        prepare_use(p, state->resource_notes.items[i]);
     return PREPARE_DONE;
 }
 

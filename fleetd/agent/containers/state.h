@@ -23,11 +23,11 @@ struct container_state {
     struct strlist secrets, long_values; /* As in struct input_request. */
     struct strlist long_lookups;         /* The commands that print those values. */
     struct generator_input input;
-    enum translation translation; /* Of 'input' and 'service'. */
-    bool lacks_repair;            /* A newer translation would protect the unit's data or files. */
-    char *service;                /* NULL: the generator has not run. */
-    size_t next_resource;         /* An index in 'input'. */
-    struct strlist differing; /* The files of networks and volumes that the host has in another version. */
+    enum translation translation;  /* Of 'input' and 'service'. */
+    bool lacks_repair;             /* A newer translation would protect the unit's data or files. */
+    char *service;                 /* NULL: the generator has not run. */
+    size_t next_resource;          /* An index in 'input'. */
+    struct strlist resource_notes; /* Tokens about the networks and volumes that the host has. */
     bool has_secrets;
     struct strlist bridges; /* Of all networks of Podman, if the unit names one. */
     bool has_bridges;

@@ -70,7 +70,7 @@ static void release(struct preparation *p, void *data)
     strlist_done(&state->secrets);
     strlist_done(&state->long_values);
     strlist_done(&state->long_lookups);
-    strlist_done(&state->differing);
+    strlist_done(&state->resource_notes);
     strlist_done(&state->bridges);
     free(state->output);
     free(state->wanted);

@@ -16,11 +16,13 @@
 #include "base/directory.h"
 #include "base/str.h"
 #include "fleetd/agent/cgroup_root.h"
+#include "units/privacy.h"
 
-#define TCP_LISTEN_STATE 0x0a
-#define ROOT_GROUP_ID    1 /* Old kernels name it for all sockets if the controller net_cls is in use. */
-#define GROUP_DEPTH_MAX  16
-#define REPLY_SIZE       32768
+#define TCP_LISTEN_STATE      0x0a
+#define UDP_UNCONNECTED_STATE 0x07
+#define ROOT_GROUP_ID         1 /* Old kernels name it for all sockets if the controller net_cls is in use. */
+#define GROUP_DEPTH_MAX       16
+#define REPLY_SIZE            32768
 
 struct listening {
     uid_t uid;
@@ -68,7 +70,7 @@ static void add_reply(struct nlmsghdr *header, unsigned port, struct listenings 
 }
 
 /* sock_diag(7). The port 0 stands for all. */
-static bool ask_kernel(uint8_t family, unsigned port, struct listenings *found)
+static bool ask_kernel(uint8_t family, uint8_t protocol, unsigned port, struct listenings *found)
 {
     const struct {
         struct nlmsghdr header;
@@ -78,8 +80,8 @@ static bool ask_kernel(uint8_t family, unsigned port, struct listenings *found)
          .nlmsg_type = SOCK_DIAG_BY_FAMILY,
          .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
         {.sdiag_family = family,
-         .sdiag_protocol = IPPROTO_TCP,
-         .idiag_states = 1u << TCP_LISTEN_STATE,
+         .sdiag_protocol = protocol,
+         .idiag_states = 1u << (protocol == IPPROTO_TCP ? TCP_LISTEN_STATE : UDP_UNCONNECTED_STATE),
          .id.idiag_sport = htons((uint16_t)port)},
     };
     _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
@@ -208,10 +210,11 @@ static enum listener find_listener(unsigned port, const char *service,
                                    bool (*is_foreign)(const struct listening *, const char *))
 {
     struct listenings found = {0};
-    const bool is_known = ask_kernel(AF_INET, port, &found) || read_table("/proc/self/net/tcp", port, &found);
+    const bool is_known =
+        ask_kernel(AF_INET, IPPROTO_TCP, port, &found) || read_table("/proc/self/net/tcp", port, &found);
     enum listener result;
 
-    if (!ask_kernel(AF_INET6, port, &found))
+    if (!ask_kernel(AF_INET6, IPPROTO_TCP, port, &found))
         read_table("/proc/self/net/tcp6", port, &found);
     result = found.count == 0 && is_known ? LISTENER_NONE : LISTENER_OWN;
     for (size_t i = 0; i < found.count && result == LISTENER_OWN; i++)
@@ -233,20 +236,26 @@ enum listener port_listener_exactly(unsigned port, const char *service)
     return find_listener(port, service, is_outside);
 }
 
-unsigned port_find_other(const char *service, const struct strlist *known)
+static unsigned find_other(const char *service, uint8_t protocol, const struct strlist *known)
 {
     struct listenings found = {0};
+    const unsigned offset = protocol == IPPROTO_UDP ? OPEN_PORT_UDP : 0;
     unsigned port = 0;
 
-    (void)ask_kernel(AF_INET, 0, &found);
-    (void)ask_kernel(AF_INET6, 0, &found);
+    (void)ask_kernel(AF_INET, protocol, 0, &found);
+    (void)ask_kernel(AF_INET6, protocol, 0, &found);
     for (const struct listening *item = found.items; item < found.items + found.count && port == 0; item++) {
-        _cleanup_(freep) char *number = xasprintf("%u", item->port);
+        _cleanup_(freep) char *number = xasprintf("%u", item->port + offset);
 
         if (item->group != 0 && !item->is_loopback && !strlist_has(known, number) &&
             !is_outside(item, service))
-            port = item->port;
+            port = item->port + offset;
     }
     free(found.items);
     return port;
+}
+
+unsigned port_find_other(const char *service, const struct strlist *known)
+{
+    return find_other(service, IPPROTO_TCP, known) ?: find_other(service, IPPROTO_UDP, known);
 }

@@ -19,6 +19,6 @@ enum listener port_listener(unsigned port, const char *service);
 /* The same, but a socket of any other unit or container is a stranger's. 'service' is not NULL. */
 enum listener port_listener_exactly(unsigned port, const char *service);
 
-/* A TCP port on which the service itself listens for other hosts, and whose number is not in 'known'; 0:
- * there is none, or the kernel does not tell. */
+/* A port on which the service itself listens for other hosts, and whose number is not in 'known'; 0: there is
+ * none, or the kernel does not tell. The numbers of UDP ports include OPEN_PORT_UDP. */
 unsigned port_find_other(const char *service, const struct strlist *known);

@@ -26,7 +26,7 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
 
     if (reply != NULL && reply->json.len <= UNIT_ANSWER_MAX)
         (void)http_json_parse_object(reply->json.data, reply->json.len, &json, NULL);
-    if (!http_json_is_count(json_object_get(json, OPEN_PORT_KEY), &port) || port > UINT16_MAX)
+    if (!http_json_is_count(json_object_get(json, OPEN_PORT_KEY), &port) || port > UINT16_MAX + OPEN_PORT_UDP)
         points_take_port(asked->leader->scheduler, asked->request, -1);
     else
         points_take_port(asked->leader->scheduler, asked->request, (int)port);

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/move/attempt.h"
 #include "fleetd/scheduler/state.h"
+#include "units/privacy.h"
 
 struct port_look {
     char machine_id[MACHINE_ID_SIZE];
@@ -35,11 +36,12 @@ static void ask(struct scheduler *scheduler, const struct registry_unit *unit,
     memcpy(effect->machine_id, look->machine_id, sizeof effect->machine_id);
     strlist_add(&effect->names, unit->name);
     for (size_t i = 0; i < service->port_count; i++) {
-        const unsigned port = service->ports[i].port;
+        const unsigned port = service->ports[i].port, offset = service->ports[i].udp ? OPEN_PORT_UDP : 0;
 
-        strlist_take(&effect->names, xasprintf("%u", reported_port(&report->details->ports, port) ?: port));
         strlist_take(&effect->names,
-                     xasprintf("%u", reported_port(&report->details->surge_ports, port) ?: port));
+                     xasprintf("%u", offset + (reported_port(&report->details->ports, port) ?: port)));
+        strlist_take(&effect->names,
+                     xasprintf("%u", offset + (reported_port(&report->details->surge_ports, port) ?: port)));
     }
 }
 
@@ -55,6 +57,8 @@ static bool look_at(struct scheduler *scheduler, const struct registry_unit *uni
         looks->leak.text[0] == '\0')
         (void)err_set(&looks->leak, -EBUSY, "%s has not closed the private ports of its units",
                       scheduler_hostname(scheduler, host->id));
+    if (report != NULL && report->details->leak[0] != '\0' && looks->leak.text[0] == '\0')
+        (void)err_set(&looks->leak, -EBUSY, "%s %s", unit->name, report->details->leak);
     if (!shares_host_network(unit) || !copy_is_ready(report, unit) || !attempt_can_ask(scheduler, host->id))
         return true;
     look = NAME_MAP_ENSURE(&looks->copies, key, struct port_look);
@@ -94,8 +98,10 @@ bool ports_take_reply(const struct scheduler *scheduler, struct port_looks *look
         look->has_reply = look->has_reply || port >= 0;
         if (port > 0 && looks->leak.text[0] == '\0')
             (void)err_set(&looks->leak, -EBUSY,
-                          "%.*s listens on port %d of %s, which Announce= does not name",
-                          (int)strcspn(key, " "), key, port, scheduler_hostname(scheduler, look->machine_id));
+                          "%.*s listens on port %u%s of %s, which Announce= does not name",
+                          (int)strcspn(key, " "), key, (unsigned)port % OPEN_PORT_UDP,
+                          (unsigned)port >= OPEN_PORT_UDP ? "/udp" : "",
+                          scheduler_hostname(scheduler, look->machine_id));
         return true;
     }
     return false;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leaks of a restore point that only a machine can see (docs/design/restore-points.md): private ports
- * that it has not closed, and ports on which a unit listens although its file does not name them. */
+ * that it has not closed, networks that are no bridge of its own, and ports on which a unit listens although
+ * its file does not name them. */
 #pragma once
 
 #include "base/name_map.h"

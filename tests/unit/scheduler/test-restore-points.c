@@ -153,6 +153,15 @@ static void web_listens_and_fails(void)
     web_fails();
 }
 
+/* The first report that names the leak is that of the failure. */
+static void web_fails_in_a_foreign_network(void)
+{
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    item_of(machine_of(w, placed_on(w, SITE)), SITE)->leak = "is in the network of lan.network";
+    web_fails();
+}
+
 static void sync_fails(void)
 {
     host("a")->fails[MOVE_TASK_SYNC_POINT] = true;
@@ -222,6 +231,7 @@ static void each_trial_gets_its_verdict(void **state)
         {SITE_AT(2) "Announce=80\nUpdateOnFailure=rollback\n", NULL, web_fails, POINT_FAILED, 2},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, private_web_fails, POINT_RETURNED, 1},
         {SITE_AT(2), NULL, web_listens_and_fails, POINT_FAILED, 2},
+        {SITE_AT(2), NULL, web_fails_in_a_foreign_network, POINT_FAILED, 2},
         {SITE_AT(2), NULL, sync_fails, POINT_RETURNED, 1},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_appears_and_web_fails, POINT_FAILED, 2},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_comes_and_goes, POINT_FAILED, 2},
