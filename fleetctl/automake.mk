@@ -190,6 +190,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/client/expected.c fleetctl/client/expected.h \
 	fleetctl/client/old_texts.c fleetctl/client/old_texts.h \
 	fleetctl/client/relay.c fleetctl/client/relay.h \
+	fleetctl/client/ssh_errors.c fleetctl/client/ssh_errors.h \
 	fleetctl/client/remembered.c fleetctl/client/remembered.h \
 	fleetctl/client/routes.c fleetctl/client/routes.h \
 	fleetctl/client/ssh.c fleetctl/client/ssh.h \

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <string.h>
@@ -85,19 +84,15 @@ static void *run(void *data)
     return NULL;
 }
 
-/* The thread gets no signals, so none of its calls is interrupted. */
-static int start_thread(struct relay *relay)
+int relay_start_thread(void *(*work)(void *data), void *data, pthread_t *ret)
 {
     sigset_t all, before;
-    pthread_t thread;
     int r;
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    r = pthread_create(&thread, NULL, run, relay);
+    r = pthread_create(ret, NULL, work, data);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (r == 0)
-        pthread_detach(thread);
     return -r;
 }
 
@@ -105,6 +100,7 @@ int relay_start(int connection)
 {
     _cleanup_(relay_freep) struct relay *relay = NEW0(struct relay);
     _cleanup_(closep) int output = -1;
+    pthread_t thread;
     int ends[2], r;
 
     relay->from = -1;
@@ -113,9 +109,10 @@ int relay_start(int connection)
         return -errno;
     relay->from = ends[0];
     output = ends[1];
-    r = start_thread(relay);
+    r = relay_start_thread(run, relay, &thread);
     if (r < 0)
         return r;
+    pthread_detach(thread);
     relay = NULL; /* The thread owns it. */
     return TAKE_FD(output);
 }

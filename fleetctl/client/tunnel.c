@@ -23,6 +23,7 @@
 #include "base/str.h"
 #include "fleetctl/client/relay.h"
 #include "fleetctl/client/ssh.h"
+#include "fleetctl/client/ssh_errors.h"
 
 /* One is in use; an earlier one may still be ending. */
 #define PROCESSES_MAX 4
@@ -34,6 +35,11 @@
 
 #define REPORT_FD (STDERR_FILENO + 1)
 
+struct process {
+    pid_t pid;
+    struct ssh_errors *errors;
+};
+
 struct tunnel {
     char *host;
     struct strlist argv;
@@ -41,7 +47,7 @@ struct tunnel {
     bool ignores_keys;
     int listener, handle; /* 'path' names 'handle'. */
     char *path;
-    pid_t processes[PROCESSES_MAX]; /* The oldest first. */
+    struct process processes[PROCESSES_MAX]; /* The oldest first. */
     size_t process_count;
     char *trouble; /* Why the last ssh has failed. */
 };
@@ -164,18 +170,19 @@ static char *describe(const struct tunnel *t, int status)
 /* Its connection is closed, so it has read the end of its input. */
 static void reap_oldest(struct tunnel *t)
 {
-    const pid_t pid = t->processes[0];
+    const struct process oldest = t->processes[0];
     int status = 0;
 
     free(t->trouble);
-    t->trouble = reap(pid, &status) ? describe(t, status) : NULL;
+    t->trouble = reap(oldest.pid, &status) ? describe(t, status) : NULL;
+    ssh_errors_free(oldest.errors);
     memmove(t->processes, t->processes + 1, --t->process_count * sizeof *t->processes);
 }
 
 /* ---- starting ---- */
 
-/* Runs ssh with this stdin and stdout, or writes the errno to 'report'. */
-_Noreturn static void run_ssh(const struct tunnel *t, int input, int output, int report)
+/* Runs ssh with this stdin, stdout and stderr, or writes the errno to 'report'. */
+_Noreturn static void run_ssh(const struct tunnel *t, int input, int output, int errors, int report)
 {
     sigset_t blocked;
 
@@ -190,6 +197,7 @@ _Noreturn static void run_ssh(const struct tunnel *t, int input, int output, int
     signal(SIGINT, SIG_DFL);
     dup2(input, STDIN_FILENO);
     dup2(output, STDOUT_FILENO);
+    dup2(errors, STDERR_FILENO);
     dup3(report, REPORT_FD, O_CLOEXEC);
     /* curl's sockets are inherited. With our end of its own connection, ssh would never read the end of
      * its input. */
@@ -200,24 +208,31 @@ _Noreturn static void run_ssh(const struct tunnel *t, int input, int output, int
 }
 
 /* "ssh -W" runs no shell, so its output needs no relay. */
-static int spawn(const struct tunnel *t, int fd, pid_t *ret)
+static int spawn(const struct tunnel *t, int fd, struct process *ret)
 {
+    _cleanup_(ssh_errors_freep) struct ssh_errors *errors = NULL;
     _cleanup_(closep) int relayed = -1;
-    int report[2], error;
+    int report[2], error, r = ssh_errors_new(&errors);
+    pid_t pid;
 
+    if (r < 0)
+        return r;
     if (t->forwards && (relayed = relay_start(fd)) < 0)
         return relayed;
     if (pipe2(report, O_CLOEXEC) < 0)
         return -errno;
-    *ret = fork();
-    if (*ret == 0)
-        run_ssh(t, fd, t->forwards ? relayed : fd, report[1]);
-    error = *ret < 0 ? errno : 0;
+    pid = fork();
+    if (pid == 0)
+        run_ssh(t, fd, t->forwards ? relayed : fd, ssh_errors_fd(errors), report[1]);
+    error = pid < 0 ? errno : 0;
     close(report[1]);
     if (read(report[0], &error, sizeof error) > 0)
-        waitpid(*ret, NULL, 0);
+        waitpid(pid, NULL, 0);
     close(report[0]);
-    return -error;
+    if (error != 0)
+        return -error;
+    *ret = (struct process){.pid = pid, .errors = TAKE_PTR(errors)};
+    return 0;
 }
 
 static void log_words(const struct tunnel *t)

@@ -3,8 +3,8 @@
  * socket with "fleetctl fd-forward SOCKET" on that host, to HTTP with "ssh -W".
  *
  * A tunnel is a Unix socket without a file, to which only this process can connect. For each connection
- * one ssh is started; its stdin and stdout are the other end (see relay.h). The user sees its stderr, and its
- * questions on the terminal. It ends with its connection. */
+ * one ssh is started; its stdin and stdout are the other end (see relay.h). The user sees its stderr
+ * (ssh_errors.h), and its questions on the terminal. It ends with its connection. */
 #pragma once
 
 #include "base/cleanup.h"

@@ -37,11 +37,11 @@ class Bench:
             f.write(text.encode() if isinstance(text, str) else text)
 
     def start(self, *args: str | bytes, env: Mapping[str, str] | None = None, stdout: int | IO[str] = subprocess.PIPE,
-              stdin: int = subprocess.DEVNULL) -> subprocess.Popen[str]:
+              stdin: int = subprocess.DEVNULL, stderr: int = subprocess.PIPE) -> subprocess.Popen[str]:
         full = {k: v for k, v in os.environ.items() if not k.startswith("FLEETCTL_") and k != "CI"}
         full.update({"FLEETCTL_ENDPOINT": "unix://" + self.socket, "LC_ALL": "C", "TZ": "UTC"}, **(env or {}))
         return subprocess.Popen([self.program, *args], cwd=self.folder, env=full, stdin=stdin,
-                                stdout=stdout, stderr=subprocess.PIPE, text=True)
+                                stdout=stdout, stderr=stderr, text=True)
 
     def run(self, *args: str | bytes, stdin: str | None = None, **kwargs: Any) -> tuple[int, str, str]:
         p = self.start(*args, stdin=subprocess.PIPE if stdin is not None else subprocess.DEVNULL, **kwargs)

@@ -27,6 +27,8 @@ with open(os.environ["SSH_LOG"], "a") as log:
 if "SSH_FAILS" in os.environ:
     sys.stderr.write("ssh: connect to host gate port 22: No route to host\n")
     sys.exit(255)
+if not os.isatty(2):
+    os.set_blocking(2, False)  # As OpenSSH does.
 if "-W" in words:
     connect(words[words.index("-W") + 1])
 elif "--" in words:

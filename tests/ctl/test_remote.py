@@ -8,6 +8,7 @@ import ast
 import http.server
 import json
 import os
+import select
 import shutil
 import signal
 import socket
@@ -266,6 +267,37 @@ def test_tunnel_skips_what_the_login_prints(b: Bench) -> None:
     os.unlink(os.path.join(b.folder, "bin", "fleetctl"))
     b.expect(["--tunnel=gate", "cat", "a"], 1, "", ["Log in as debian\n", "fleetctl is not installed on gate\n"],
              env=dict(ssh.env, SSH_GREETING="Log in as debian\n"))
+
+
+def test_tunnel_with_a_slow_reader_of_stdout_and_stderr(b: Bench) -> None:
+    """The reader begins when its pipe or socket is full. Its writers must still block."""
+    ssh = Ssh(b)
+    text = "[Service]\n" + f"Environment=A={'x' * 1000}\n" * 1000
+    b.fake.add("a.service", text)
+    for read_end, write_end in (os.pipe(), [end.detach() for end in socket.socketpair()]):
+        with open(read_end) as reader:
+            with open(write_end, "w") as writer:
+                p = b.start("--tunnel=gate", "cat", "a", env=ssh.env, stdout=writer, stderr=subprocess.STDOUT)
+                begin = time.monotonic()
+                while select.select([], [writer], [], 0)[1]:
+                    assert time.monotonic() - begin < DEADLINE_S
+                    time.sleep(0.01)
+                blocks = os.get_blocking(write_end)
+            output = reader.read()
+        assert (p.wait(), len(output), blocks) == (0, len(text), True), (p.returncode, len(output), blocks, output[-100:])
+
+
+def test_tunnel_does_not_wait_for_what_ssh_leaves_behind(b: Bench) -> None:
+    """A ProxyCommand= can outlive ssh, with ControlPersist=. All that ssh has said still arrives, before fleetctl's error."""
+    ssh = Ssh(b)
+    os.mkfifo(os.path.join(b.folder, "hold"))
+    hold = os.open(os.path.join(b.folder, "hold"), os.O_RDWR)
+    b.file("bin/ssh", "#!/bin/sh\nexec 3<hold\ncat <&3 >/dev/null &\nseq 30000 >&2\nexit 255\n")
+    try:
+        said = "".join(f"{number + 1}\n" for number in range(30000))
+        b.expect(["--tunnel=gate", "cat", "a"], 1, "", [said + "Error retrieving", "ssh to gate failed\n"], env=ssh.env)
+    finally:
+        os.close(hold)
 
 
 def test_tunnel_to_http(b: Bench) -> None:
