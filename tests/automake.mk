@@ -19,6 +19,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-checkout tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-log-text tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-piece tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
+	tests/fuzz/fuzz-bundle tests/fuzz/fuzz-bundle-response \
 	tests/fuzz/fuzz-build tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url tests/fuzz/fuzz-visit
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer
@@ -35,9 +36,11 @@ tests_fuzz_libfuzz_a_SOURCES = \
 tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
 tests_fuzz_fuzz_checkout_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_build_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
+tests_fuzz_fuzz_bundle_response_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_compose_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_dashboard_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_upgrade_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
+tests_fuzz_fuzz_bundle_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=http_reserve_response
 tests_fuzz_fuzz_file_store_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=fallocate
 tests_fuzz_fuzz_move_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=site_open_target,--wrap=jail_enter,--wrap=syncfs
 tests_fuzz_fuzz_decode_SOURCES = tests/fuzz/fuzz-decode.c $(COUNT_DECODING)

@@ -89,7 +89,7 @@ bool expected_has(const struct expected *expected, const struct expected_request
 
 /* ---- responses ---- */
 
-static bool is_trouble(unsigned status)
+static bool is_trouble(json_int_t status)
 {
     return status < 200 || status == 429 || status >= 500;
 }
@@ -206,14 +206,15 @@ void expected_receive(struct expected *expected, const json_t *responses, uint64
     for (size_t i = 0; i < expected->count && next < json_array_size(responses) && !has_trouble; i++) {
         struct expected_item *item = &expected->items[i];
         const json_t *response = json_array_get(responses, next);
-        const unsigned status = (unsigned)json_integer_value(json_object_get(response, "status"));
+        const json_int_t status = json_integer_value(json_object_get(response, "status"));
 
         if (!item->is_packed)
             continue;
         next++;
         has_trouble = is_trouble(status);
         if (!has_trouble)
-            set_response(item, status, json_string_value(json_object_get(response, "body")) ?: "", now_ms);
+            set_response(item, (unsigned)status, json_string_value(json_object_get(response, "body")) ?: "",
+                         now_ms);
     }
     for (size_t i = 0; i < expected->count && has_trouble; i++)
         expected->items[i].is_gone = expected->items[i].status == 0;
