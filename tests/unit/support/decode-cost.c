@@ -4,8 +4,12 @@
 #include "tests/unit/support/decode-cost.h"
 
 #include <assert.h>
+#include <float.h>
+#include <limits.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/alloc.h"
@@ -13,10 +17,11 @@
 #include "protocol/fleet.pb-c.h"
 #include "protocol/limits.h"
 
-#define ATTEMPTS    5u
-#define REPORT_MAX  256u /* The most bytes of one encoded report. */
-#define HONEST_SIZE (256u * 1024)
-#define SIZE_LEAST  4096u /* With shorter messages, an interrupt would change the result. */
+#define ATTEMPTS_LEAST 3u /* For a verdict against fresh measurements of the correct message. */
+#define ATTEMPTS_MAX   100u
+#define REPORT_MAX     256u /* The most bytes of one encoded report. */
+#define HONEST_SIZE    (256u * 1024)
+#define SIZE_LEAST     4096u /* With shorter messages, an interrupt would change the result. */
 
 /* Copying lists again and again took 16,000 times as long as a correct message. */
 const struct decode_type decode_types[] = {
@@ -144,21 +149,58 @@ static double honest_ns(void)
     return (double)cost.ns / (double)size;
 }
 
+/* Otherwise earlier cases decide whether the kernel must map a large message's memory again for each attempt,
+ * which doubles its time. The correct message is too small to pay that. */
+static void keep_heap(void)
+{
+    mallopt(M_TRIM_THRESHOLD, INT_MAX);
+    mallopt(M_MMAP_MAX, 0);
+}
+
+static double slowness_of(uint64_t ns, size_t size, double honest)
+{
+    return (double)ns / (double)(size + SIZE_LEAST) / honest;
+}
+
+/* The least time per byte of the correct message, as of the first call. */
+static double first_honest_ns(void)
+{
+    static double least = DBL_MAX;
+
+    if (least < DBL_MAX)
+        return least;
+    keep_heap();
+    for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
+        const double next = honest_ns();
+
+        least = MIN(least, next);
+    }
+    return least;
+}
+
+/* Other load makes single measurements up to four times as long, and never shorter. So the least times count.
+ */
 bool decode_is_slow(const ProtobufCMessageDescriptor *type, const uint8_t *bytes, size_t size, double times,
                     struct decode_cost *cost)
 {
-    static double honest;
+    const double first = first_honest_ns();
+    double honest = DBL_MAX;
 
-    if (honest == 0)
-        honest = honest_ns();
-    for (unsigned i = 0; i < ATTEMPTS; i++) {
-        *cost = decode_measure(type, bytes, size);
-        cost->slowness = (double)cost->ns / (double)(size + SIZE_LEAST) / honest;
-        if (cost->slowness <= times)
-            return false;
+    *cost = decode_measure(type, bytes, size);
+    cost->slowness = slowness_of(cost->ns, size, first);
+    if (cost->slowness <= times)
+        return false;
+    for (unsigned i = 1; i <= ATTEMPTS_MAX; i++) { /* The processor may have become slower. */
+        const double next_honest = honest_ns();
+        const uint64_t next_ns = decode_measure(type, bytes, size).ns;
+
+        honest = MIN(honest, next_honest);
+        cost->ns = MIN(cost->ns, next_ns);
+        cost->slowness = slowness_of(cost->ns, size, honest);
         if (cost->slowness > 10 * times)
             return true;
-        honest = honest_ns(); /* The processor may have become slower. */
+        if (cost->slowness <= times && i >= ATTEMPTS_LEAST)
+            return false;
     }
     return true;
 }

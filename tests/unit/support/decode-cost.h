@@ -32,7 +32,7 @@ struct decode_cost decode_measure(const ProtobufCMessageDescriptor *type, const 
 bool decode_is_affordable(const ProtobufCMessageDescriptor *type, const uint8_t *bytes, size_t size);
 
 /* Whether each byte takes more than 'times' as long as a byte of a correct message with reports of units,
- * measured in the same run. It must be so in each of several attempts; 'cost' is that of the last one. */
+ * measured in the same run. Of each, the least time in several attempts counts. */
 bool decode_is_slow(const ProtobufCMessageDescriptor *type, const uint8_t *bytes, size_t size, double times,
                     struct decode_cost *cost);
 
