@@ -10,7 +10,7 @@ const WARNINGS = 1 << 4;
 const LATE_USEC = 500000; // journald may read a process's last lines after systemd's message about its end.
 const TEXT_MAX = 300;
 // Standard error has no high priority in the journal, and a stack trace or a farewell often follows the error.
-const ERROR = /^(?!\s).*(error|fatal|panic|exception|emerg|fail|cannot|denied|refused)/i;
+const ERROR = /^(?!\s).*(error|fatal|panic|exception|emerg|fail|cannot|denied|refused)/is;
 
 /** @param {Record<string, JournalValue>} entry */
 function isProgramLine(entry) {
