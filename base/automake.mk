@@ -31,6 +31,7 @@ base_libbase_a_SOURCES = \
 	base/podman_runtime.c base/podman_runtime.h \
 	base/size.c base/size.h \
 	base/shared_texts.c base/shared_texts.h \
+	base/socket_table.c base/socket_table.h \
 	base/str.c base/str.h \
 	base/times.c base/times.h \
 	base/utf8.c base/utf8.h

@@ -54,6 +54,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/data_change.c units/quadlet/data_change.h \
 	units/quadlet/databases.c units/quadlet/databases.h \
 	units/quadlet/devices.c units/quadlet/devices.h \
+	units/quadlet/flag_words.c units/quadlet/flag_words.h \
 	units/quadlet/flags.c units/quadlet/flags.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \

@@ -75,11 +75,10 @@ void defaults_read_text(struct draft *d, struct position at, const char *what, c
     static const struct {
         const char *address, *meaning;
     } addresses[] = {
-        {"127.0.0.11", "Docker's resolver, which the cluster lacks: remove that address, so that the names "
-                       "of services come "
-                       "from /etc/hosts; for nginx, remove the line \"resolver\", and write the names "
-                       "without variables and "
-                       "without \"resolve\""},
+        {"127.0.0.11",
+         "Docker's resolver, which the cluster lacks: remove that address, so that the names of services "
+         "come from /etc/hosts; for nginx, remove the line \"resolver\", and write the names without "
+         "variables and without \"resolve\""},
         {"172.17.0.1", "the host's address under Docker: write host.docker.internal"},
     };
     struct project *p = d->project;

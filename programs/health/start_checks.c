@@ -4,6 +4,7 @@
 #include "programs/health/start_checks.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/param.h>
@@ -11,17 +12,17 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include <arpa/inet.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/parse.h"
+#include "base/socket_table.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "programs/health/probe.h"
 #include "units/health/first_check.h"
+#include "units/quadlet/flag_words.h"
 
 #define PAUSE_MIN_MS    50u
 #define PAUSE_MAX_MS    2000u
@@ -251,19 +252,16 @@ static bool lives_until(const struct container *c, uint64_t end_ms)
 
 /* ---- its sockets ---- */
 
-/* Adds the socket of a line of /proc/net/tcp or tcp6, if it listens beyond localhost. An address consists of
- * words in the host's byte order. */
-static void add_listener(const char *line, struct strlist *sockets)
+/* Adds the sockets of the process's table that listen beyond localhost. */
+static void add_listeners(uint64_t pid, const char *name, struct strlist *sockets)
 {
-    char address[33], state[3], inode[21];
-    uint32_t last;
+    _cleanup_(freep) char *path = xasprintf("/proc/%u/net/%s", (unsigned)pid, name);
+    _cleanup_(fclosep) FILE *table = fopen(path, "re");
+    struct socket_row row;
 
-    if (sscanf(line, "%*s %32[0-9A-F]:%*s %*s %2s %*s %*s %*s %*s %*s %20s", address, state, inode) != 3 ||
-        !streq(state, "0A") || strlen(address) < 8)
-        return;
-    last = ntohl((uint32_t)strtoul(address + strlen(address) - 8, NULL, 16));
-    if (last != 1 && last >> 24 != IN_LOOPBACKNET)
-        strlist_take(sockets, xasprintf("socket:[%s]", inode));
+    while (socket_table_next(table, &row) && row.listens)
+        if (!socket_row_is_loopback(&row))
+            strlist_take(sockets, xasprintf("socket:[%" PRIu64 "]", row.inode));
 }
 
 /* A container in a pod or in the host's network still has its own mount namespace. 0: there is no such
@@ -294,14 +292,12 @@ static bool holds_any(const char *pid, const struct strlist *sockets)
 /* The images of databases begin with a temporary server on a local socket, which passes the usual checks. */
 static bool listens(const struct container *c)
 {
-    _cleanup_(strlist_done) struct strlist lines = {0}, sockets = {0};
+    _cleanup_(strlist_done) struct strlist sockets = {0};
     _cleanup_(closedirp) DIR *proc = NULL;
     const ino_t own = namespace_of(c->pid);
 
-    read_proc(c->pid, "net/tcp", '\n', &lines);
-    read_proc(c->pid, "net/tcp6", '\n', &lines);
-    for (size_t i = 0; i < lines.count; i++)
-        add_listener(lines.items[i], &sockets);
+    add_listeners(c->pid, "tcp", &sockets);
+    add_listeners(c->pid, "tcp6", &sockets);
     proc = sockets.count > 0 && own != 0 ? opendir("/proc") : NULL;
     DIRECTORY_FOREACH (entry, proc)
         if (namespace_of(strtoull(entry->d_name, NULL, 10)) == own && holds_any(entry->d_name, &sockets))
@@ -347,7 +343,7 @@ static bool passes_start_check(struct container *c)
 /* Whether the process is the "podman run" beside conmon, whose control groups are these. */
 static bool is_launcher(uint64_t pid, const char *groups)
 {
-    _cleanup_(strlist_done) struct strlist lines = {0}, words = {0};
+    _cleanup_(strlist_done) struct strlist lines = {0}, words = {0}, flags = {0};
     _cleanup_(freep) char *own = NULL;
 
     read_proc(pid, "cgroup", '\n', &lines);
@@ -355,8 +351,8 @@ static bool is_launcher(uint64_t pid, const char *groups)
     if (!streq(own, groups))
         return false;
     read_proc(pid, "cmdline", '\0', &words);
-    return words.count > 0 && str_has_suffix(words.items[0], "podman") &&
-           strlist_has(&words, "--sdnotify=healthy");
+    return quadlet_run_flags(&words, &flags) && str_has_suffix(words.items[0], "podman") &&
+           streq(quadlet_flag_last(&flags, "sdnotify") ?: "", "healthy");
 }
 
 /* "podman run" waits until Podman has recorded a success. If the container is stopped before that, it removes

@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/socket_table.h"
 #include "fleetd/agent/ports/listener.h"
 
 #define HANDSHAKE_MS 100 /* It does not leave the host. The kernel holds its last packet back for 200 ms. */
@@ -108,46 +109,22 @@ static bool parse_address(const char *text, struct in6_addr *ret)
     return inet_pton(AF_INET, text, &ret->s6_addr32[3]) == 1 || inet_pton(AF_INET6, text, ret) == 1;
 }
 
-/* The kernel's tables print an address as one or four numbers in the host's byte order. */
-static struct in6_addr address_of_table(const char *digits)
-{
-    struct in6_addr address = {.s6_addr32[2] = htonl(0xffff)};
-    const size_t count = strlen(digits) / 8;
-
-    for (size_t i = 0; i < count; i++) {
-        char word[9] = "";
-
-        memcpy(word, digits + 8 * i, 8);
-        address.s6_addr32[4 - count + i] = (uint32_t)strtoul(word, NULL, 16);
-    }
-    return address;
-}
-
-static bool is_loopback(const struct in6_addr *address)
-{
-    return IN6_IS_ADDR_LOOPBACK(address) || (IN6_IS_ADDR_V4MAPPED(address) && address->s6_addr[12] == 127);
-}
-
 /* Any other address of the host counts, because a program may mean one family, network or multicast group. */
 const char *reach_udp(const char *address, unsigned port)
 {
     static const char *const paths[] = {"/proc/self/net/udp", "/proc/self/net/udp6"};
     const char *fault = NO_LISTENER;
-    char line[512], bound_digits[33], port_digits[5];
+    struct socket_row row;
     struct in6_addr own;
     const bool is_known = parse_address(address, &own);
 
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
         _cleanup_(fclosep) FILE *table = fopen(paths[i], "re");
 
-        while (table != NULL && fgets(line, sizeof line, table) != NULL) {
-            struct in6_addr bound;
-
-            if (sscanf(line, "%*s %32[0-9A-F]:%4s", bound_digits, port_digits) != 2 ||
-                strtoul(port_digits, NULL, 16) != port)
+        while (socket_table_next(table, &row)) {
+            if (row.port != port)
                 continue;
-            bound = address_of_table(bound_digits);
-            if (!is_known || !is_loopback(&bound) || IN6_ARE_ADDR_EQUAL(&bound, &own))
+            if (!is_known || !socket_row_is_loopback(&row) || IN6_ARE_ADDR_EQUAL(&row.address, &own))
                 return NULL;
             fault = ELSEWHERE;
         }
@@ -158,23 +135,15 @@ const char *reach_udp(const char *address, unsigned port)
 bool reach_any_tcp(pid_t pid)
 {
     static const char *const names[] = {"tcp", "tcp6"};
-    char line[512], bound_digits[33], state[3];
+    struct socket_row row;
 
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         _cleanup_(freep) char *path = xasprintf("/proc/%d/net/%s", (int)pid, names[i]);
         _cleanup_(fclosep) FILE *table = fopen(path, "re");
 
-        while (table != NULL && fgets(line, sizeof line, table) != NULL) {
-            struct in6_addr bound;
-
-            if (sscanf(line, "%*s %32[0-9A-F]:%*s %*s %2s", bound_digits, state) != 2)
-                continue;
-            if (strtoul(state, NULL, 16) != TCP_LISTEN) /* The kernel lists those first. */
-                break;
-            bound = address_of_table(bound_digits);
-            if (!is_loopback(&bound))
+        while (socket_table_next(table, &row) && row.listens)
+            if (!socket_row_is_loopback(&row))
                 return true;
-        }
     }
     return false;
 }

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the kernel's tables of sockets, /proc/PID/net/tcp, tcp6, udp and udp6 (proc_net(5)). */
+#pragma once
+
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+struct socket_row {
+    struct in6_addr address; /* The local one. An IPv4 address is a mapped one. */
+    unsigned port;
+    bool listens; /* The kernel lists those first. */
+    uint64_t inode;
+};
+
+/* Returns false at the end of the table, and if 'table' is NULL. */
+bool socket_table_next(FILE *table, struct socket_row *ret);
+
+/* Whether only the socket's own host or container can reach it. */
+bool socket_row_is_loopback(const struct socket_row *row);
