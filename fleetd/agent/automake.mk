@@ -18,6 +18,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/host.h \
 	fleetd/agent/containers/graph_root.c fleetd/agent/containers/graph_root.h \
 	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \
+	fleetd/agent/containers/image_index.c fleetd/agent/containers/image_index.h \
 	fleetd/agent/containers/input.c fleetd/agent/containers/input.h \
 	fleetd/agent/containers/last_words.c fleetd/agent/containers/last_words.h \
 	fleetd/agent/containers/late_start.c fleetd/agent/containers/late_start.h \

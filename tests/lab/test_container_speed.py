@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import statistics
 from collections.abc import Callable
 
-from containers import Image, give_podman, inside, write_quadlet
+from containers import Image, give_podman, inside, podman, write_quadlet
 from fleet import Cluster
 from lab import Host
 from testing import lab_test
@@ -71,3 +72,33 @@ def test_a_digest_is_pulled_once_and_outlives_its_tag(cluster: Cluster) -> None:
             assert inside(host, f"{name}-{unit}", "cat /www/index.html") == name + page
         assert len(re.findall(rf"Starting .* Pull the image \S+/{name}@", host.journal(lines=10000))) == 2
         host.systemctl("restart", f"{name}-b")
+
+
+@lab_test(tier="long", hosts=1, deadline_s=180)
+def test_podman_describes_an_unchanged_image_once(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry = give_podman(cluster)
+    numbers = itertools.count()
+
+    def inspections_for(image: Image, name: str = "web:1") -> int:
+        """Starts a new container by its tag, and checks the digest that it runs."""
+        unit, before = f"web{next(numbers)}", host.journal(lines=10000).count("Starting fleetd-prepare-podman")
+        cluster.ctl(host, "start", write_quadlet(host, f"{unit}.container", f"Image={registry.address}/{name}"))
+        assert f"@{image.digest}" in host.systemctl("cat", unit).stdout
+        tasks = re.findall(r"Starting fleetd-prepare-podman.*", host.journal(lines=10000))[before:]
+        return sum("Inspect the image" in task for task in tasks)
+
+    def owned() -> int:
+        return len(list(host.root.glob("var/lib/fleet/**/image=*")))
+
+    old, new, users = Image("old"), Image("new"), Image("of a user")
+    tag = registry.push("web:1", old)
+    assert [inspections_for(old) for _ in range(4)] == [1, 1, 0, 0]  # The first pull is followed by one of the digest.
+    registry.push("web:1", new)
+    assert inspections_for(new) == 1 and owned() == 2
+    podman(host, "pull", registry.push("own:1", users))
+    assert inspections_for(users, "own:1") == 1 and owned() == 2
+    inspections_for(new)
+    assert inspections_for(new) == 0
+    podman(host, "rmi", "--force", tag)
+    inspections_for(new)  # The same record may return, but the digest must be pulled again.

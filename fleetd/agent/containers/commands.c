@@ -70,6 +70,12 @@ void podman_options_done(struct podman_options *options)
     strlist_done(&options->pull_arguments);
 }
 
+bool podman_options_are_hosts(const struct podman_options *options)
+{
+    return options->environment.count + options->environment_files.count + options->global_arguments.count ==
+           0;
+}
+
 char *podman_image_key(const struct podman_options *options, const char *name)
 {
     _cleanup_(freep) char *arguments = strlist_join(&options->global_arguments, " "),
@@ -137,6 +143,15 @@ void podman_add_command(struct unit_file *service, const struct podman_options *
     }
     for (size_t i = 0; arguments != NULL && arguments[i] != NULL; i++)
         add_word(&line, arguments[i], false);
+    unit_file_add(service, "Service", "ExecStart", line.text);
+}
+
+void podman_add_file(struct unit_file *service, const char *path)
+{
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+
+    strbuf_add(&line, "-grep --no-messages ^ --");
+    add_word(&line, path, true);
     unit_file_add(service, "Service", "ExecStart", line.text);
 }
 

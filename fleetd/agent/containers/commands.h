@@ -23,6 +23,9 @@ void podman_options_read(struct podman_options *options, const struct unit_file 
 void podman_options_copy(struct podman_options *to, const struct podman_options *from);
 void podman_options_done(struct podman_options *options);
 
+/* Whether Podman surely uses the store that the host has set up. */
+bool podman_options_are_hosts(const struct podman_options *options);
+
 /* Equal for all units to which 'name' means the same image in the same store. NULL: that depends on a
  * variable, which only systemd knows. The caller owns it. */
 char *podman_image_key(const struct podman_options *options, const char *name);
@@ -35,6 +38,9 @@ struct unit_file *podman_service_new(const struct podman_options *options);
  * and ends with NULL. */
 void podman_add_command(struct unit_file *service, const struct podman_options *options, const char *verb,
                         const char *format, const char *const *arguments);
+
+/* Adds a command that prints the file with a line break at its end, or nothing if it cannot. */
+void podman_add_file(struct unit_file *service, const char *path);
 
 #define PODMAN_ARGUMENTS(...) ((const char *const[]){__VA_ARGS__, NULL})
 

@@ -6,9 +6,18 @@
 #include <sys/param.h>
 
 #include "base/alloc.h"
+#include "base/file.h"
+#include "fleetd/agent/containers/disk.h"
+#include "fleetd/agent/containers/graph_root.h"
+#include "fleetd/agent/containers/image_index.h"
 #include "fleetd/agent/containers/owned.h"
 
 #define SEEN_MAX 1024u
+
+#define INDEX_SIZE_MAX (512u * 1024) /* A larger one would hold up the event loop. */
+/* This file has the graph root while its index agrees with Podman. It outlasts fleetd, so that the next one
+ * joins a pull (task.h). */
+#define AGREEMENT_FILE "indexed-root"
 
 /* Podman's status does not tell why a pull has failed, and it deletes the pieces at once. So the disk counts
  * as the cause if a measurement during the pull has found less than this. */
@@ -40,7 +49,11 @@ struct image_pull {
     enum pull_state state;
     struct podman_task *task;
     char *text;
-    char *listing; /* The host's images before the pull. */
+    char *root;      /* Of Podman's store; NULL: the options may choose another one. */
+    bool uses_index; /* PULLING prints the index instead of Podman's listing. */
+    char *listing;   /* The host's images before the pull; NULL: unknown. */
+    bool doubts_listing;
+    char *record; /* The image's in the index, after the pull; or NULL. */
     struct image image;
     char *tag_list;        /* The output of DESCRIBING; NULL: digests are not compared. */
     size_t digest;         /* The index of the image's digest that is tried, or was found. */
@@ -90,6 +103,70 @@ void image_forget_seen(struct agent *agent, const char *id)
             seen_free(agent, seen);
 }
 
+/* ---- the index ---- */
+
+static char *read_index(const struct image_pull *pull)
+{
+    _cleanup_(freep) char *path = pull->root != NULL ? xasprintf("%s" IMAGE_INDEX_PATH, pull->root) : NULL;
+    char *index = NULL;
+
+    if (path != NULL)
+        (void)file_read(path, INDEX_SIZE_MAX, &index, NULL);
+    return index;
+}
+
+/* The task itself takes the listing, because it may have to wait for others. */
+static void add_listing(struct image_pull *pull, struct unit_file *service)
+{
+    _cleanup_(freep) char *agreed = podman_file_read(pull->agent->podman.directory, AGREEMENT_FILE),
+                          *index = agreed != NULL ? read_index(pull) : NULL, *path = NULL;
+
+    /* It must still be readable after the pull. */
+    pull->uses_index = index != NULL && strlen(index) <= INDEX_SIZE_MAX / 2 && streq(agreed, pull->root);
+    if (!pull->uses_index) {
+        podman_add_command(service, &pull->options, IMAGE_LIST_VERB, IMAGE_LIST_FORMAT, NULL);
+        return;
+    }
+    path = xasprintf("%s" IMAGE_INDEX_PATH, pull->root);
+    podman_add_file(service, path);
+}
+
+/* Returns whether Podman has described the image before, when it had the same record. */
+static bool recall_image(struct image_pull *pull, const char *id)
+{
+    _cleanup_(freep) char *index = read_index(pull);
+    const struct image *seen;
+
+    pull->record = image_index_record(index, id);
+    if (!pull->uses_index || pull->listing == NULL || pull->record == NULL)
+        return false;
+    seen = image_seen(pull->agent, &pull->options, pull->record);
+    if (seen == NULL || !image_index_agrees(index, pull->root, seen))
+        return false;
+    image_copy(&pull->image, seen);
+    return true;
+}
+
+/* Podman has just described the image. An index that lacks it is of another store, and so was the listing. */
+static void compare_index(struct image_pull *pull)
+{
+    const char *directory = pull->agent->podman.directory;
+    _cleanup_(freep) char *index = read_index(pull), *record = image_index_record(index, pull->image.id);
+
+    if (pull->root == NULL)
+        return;
+    if (pull->uses_index && record == NULL)
+        free(TAKE_PTR(pull->listing));
+    if (pull->listing == NULL || !image_index_agrees(index, pull->root, &pull->image)) {
+        podman_file_remove(directory, AGREEMENT_FILE);
+        pull->doubts_listing = pull->uses_index;
+        return;
+    }
+    (void)podman_file_write(directory, AGREEMENT_FILE, pull->root, strlen(pull->root), NULL);
+    if (pull->record != NULL && streq(record, pull->record))
+        note_seen(pull->agent, &pull->options, record, &pull->image);
+}
+
 /* ---- tasks ---- */
 
 static void __attribute__((format(printf, 3, 4)))
@@ -114,7 +191,7 @@ static void enter(struct image_pull *pull, enum pull_state state, const char *na
         .description = description, .service = service, .on_end = pull->wake, .data = pull->data};
 
     if (state == PULL_PULLING)
-        podman_add_command(service, &pull->options, IMAGE_LIST_VERB, IMAGE_LIST_FORMAT, NULL);
+        add_listing(pull, service);
     pull->least_free = UINT64_MAX;
     if (pulls) {
         podman_add_command(service, &pull->options, "pull --quiet", NULL, PODMAN_ARGUMENTS("--", name));
@@ -174,7 +251,7 @@ static void verify_digest(struct image_pull *pull, bool was_served)
                           *line = xasprintf("\nname %s@%s sha256:%s\n", repository, image_pull_digest(pull),
                                             pull->image.id);
 
-    if (was_served && strstr(pull->listing, line) != NULL)
+    if (was_served && !pull->doubts_listing && strstr(pull->listing, line) != NULL)
         finish(pull);
     else
         try_digest(pull, PULL_VERIFYING);
@@ -182,7 +259,8 @@ static void verify_digest(struct image_pull *pull, bool was_served)
 
 static void on_inspected(struct image_pull *pull)
 {
-    owned_note_pull(pull->agent, &pull->image, pull->listing);
+    if (pull->listing != NULL && !pull->doubts_listing) /* Otherwise the image may be a user's. */
+        owned_note_pull(pull->agent, &pull->image, pull->listing);
     if (pull->resolves && pull->image.digests.count == 0)
         set_result(pull, PREPARE_FAILED, "Podman names no digest of %s", pull->source);
     else if (pull->resolves && pull->image.digests.count > 1)
@@ -193,15 +271,23 @@ static void on_inspected(struct image_pull *pull)
         finish(pull);
 }
 
+static void on_pulled(struct image_pull *pull, const char *output, const char *id)
+{
+    pull->listing = pull->uses_index ? image_index_listing(output) : xstrdup(output);
+    if (recall_image(pull, id))
+        on_inspected(pull);
+    else /* Asked by its name, Podman names the digest for this architecture instead of the list's. */
+        enter(pull, PULL_INSPECTING, id);
+}
+
 static void on_done(struct image_pull *pull, const char *output)
 {
     char id[IMAGE_ID_SIZE];
 
     if (pull->state == PULL_PULLING && image_read_pulled(output, id)) {
-        pull->listing = xstrdup(output);
-        /* Asked by its name, Podman names the digest for this architecture instead of the list's. */
-        enter(pull, PULL_INSPECTING, id);
+        on_pulled(pull, output, id);
     } else if (pull->state == PULL_INSPECTING && image_read(output, &pull->image)) {
+        compare_index(pull);
         on_inspected(pull);
     } else if (pull->state == PULL_DESCRIBING) {
         pull->tag_list = xstrdup(output);
@@ -322,6 +408,8 @@ struct image_pull *image_pull_new(struct agent *agent, const struct image_reques
         .data = request->data,
     };
     podman_options_copy(&pull->options, request->options);
+    if (podman_options_are_hosts(request->options))
+        pull->root = podman_graph_root();
     if (request->registry_auth.len > 0)
         pull->registry_auth = (ProtobufCBinaryData){
             request->registry_auth.len, xmemdup(request->registry_auth.data, request->registry_auth.len)};
@@ -345,7 +433,9 @@ void image_pull_free(struct image_pull *pull)
     free(pull->local);
     free(pull->source);
     free(pull->text);
+    free(pull->root);
     free(pull->listing);
+    free(pull->record);
     free(pull->tag_list);
     free(pull);
 }

@@ -7,7 +7,8 @@
  * digest of its own if it has built it. DESCRIBING asks the registry for the tag's list, COMPARING for that
  * of one digest, and VERIFYING pulls a digest with an equal list, unless the image has that name already. A
  * single image has an empty list. If PULLING fails on a nearly full disk, it is repeated after history has
- * made way, and once more after the mirrors' spare copies have. */
+ * made way, and once more after the mirrors' spare copies have. INSPECTING is left out if the image's record
+ * (image_index.h) is as at an earlier inspection. */
 #pragma once
 
 #include "fleetd/agent/containers/commands.h"

@@ -14,6 +14,7 @@
 #include "fleetd/agent/containers/amend.h"
 #include "fleetd/agent/containers/checks.h"
 #include "fleetd/agent/containers/commands.h"
+#include "fleetd/agent/containers/image_index.h"
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
@@ -594,6 +595,64 @@ static void a_path_of_an_image_stays_one_word_of_the_header(void **state)
     assert_has(warning, "keeps data in /a?b?[Service]?, which");
 }
 
+#define RECORD(id, names) "{\"id\":\"" id "\",\"names\":[" names "],\"layer\":\"1\"}"
+#define NAMES             "\"r/web:1\",\"r/web@" DIGEST "\""
+
+static void the_index_gives_a_listing_or_nothing(void **state)
+{
+    static const char *const rows[][2] = {
+        {"[]\n" ID_A "\n", ""},
+        {"[{\"id\":\"" ID_A "\"}]", "listed sha256:" ID_A " <none>:<none>\n"},
+        {"[" RECORD(ID_A, NAMES) "]\n" ID_B "\n",
+         "listed sha256:" ID_A " <none>:<none>\nlisted sha256:" ID_A " r/web:1\nname r/web:1 sha256:" ID_A
+         "\nname r/web@" DIGEST " sha256:" ID_A "\n"},
+        {NULL},
+        {ID_A "\n"},
+        {"{\"images\":[]}"},
+        {"[" RECORD(ID_A, NAMES)},
+        {"[" RECORD(ID_A, NAMES) "," RECORD("short", "") "]"},
+        {"[" RECORD(ID_A, "1") "]"},
+        {"[" RECORD(ID_A, "\"a\\nb\"") "]"},
+        {"[{\"id\":\"" ID_A "\",\"names\":\"r/web:1\"}]"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *listing = image_index_listing(rows[i][0]);
+
+        assert_string_equal(listing ?: "nothing", rows[i][1] ?: "nothing");
+    }
+}
+
+static void the_index_counts_only_if_podman_agrees(void **state)
+{
+    static const char first[] = "[" RECORD(ID_A, NAMES) "]";
+    static const struct {
+        const char *index, *root;
+        bool agrees, has_same_record;
+    } rows[] = {
+        {first, "/store", true, true},
+        {"[" RECORD(ID_B, "") "," RECORD(ID_A, NAMES) "]", "/store", true, true},
+        {"[" RECORD(ID_A, "\"r/web:1\"") "]", "/store", true, false},
+        {"[{\"id\":\"" ID_A "\",\"names\":[" NAMES "],\"layer\":\"1\",\"digest\":\"new\"}]", "/store", true,
+         false},
+        {"[" RECORD(ID_A, NAMES ",\"r/mine:1\"") "]", "/store", false, false},
+        {"[" RECORD(ID_A, "") "]", "/store", false, false},
+        {"[" RECORD(ID_B, NAMES) "]", "/store", false, false},
+        {first, "/sto", false, true},
+        {NULL, "/store", false, false},
+    };
+    _cleanup_(freep) char *before = image_index_record(first, ID_A);
+    _cleanup_(image_done) struct image image = {0};
+
+    assert_true(image_read("image " ID_A "\nlayer /store/overlay/1/diff\ntag r/web:1\n", &image));
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *record = image_index_record(rows[i].index, ID_A);
+
+        assert_int_equal(image_index_agrees(rows[i].index, rows[i].root, &image), rows[i].agrees);
+        assert_int_equal(record != NULL && streq(record, before), rows[i].has_same_record);
+    }
+}
+
 static void note_pull(struct agent *agent, const char *id, const char *tag, const char *listing)
 {
     _cleanup_(freep) char *output = xasprintf("image %s\ndigest " DIGEST "\ntag %s\n", id, tag);
@@ -736,6 +795,8 @@ int main(void)
         cmocka_unit_test(only_unannounced_udp_ports_of_the_image_are_published),
         cmocka_unit_test(an_image_takes_a_limited_number_of_ports),
         cmocka_unit_test(a_path_of_an_image_stays_one_word_of_the_header),
+        cmocka_unit_test(the_index_gives_a_listing_or_nothing),
+        cmocka_unit_test(the_index_counts_only_if_podman_agrees),
         cmocka_unit_test(only_what_fleet_has_pulled_is_its_own),
         cmocka_unit_test(unused_images_yield_first_and_then_the_oldest),
         cmocka_unit_test(a_failed_check_is_one_plain_line),
