@@ -42,13 +42,25 @@ static void conn_check_proof(struct conn *conn, const Fleet__Proof *proof)
         log_debug("%s: %s", conn->peer, err.text);
 }
 
+/* The peer believes a claim of a later history only with a proof. */
+static bool claims_history(const struct conn *conn)
+{
+    return conn->port->identity.history.recoveries > 0 && conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN;
+}
+
+/* A stream takes no order from its peer, whose key the leader has named. */
+static bool welcome_needs_proof(const struct conn *conn)
+{
+    if (conn->purpose == FLEET__PURPOSE__PURPOSE_STREAM)
+        return claims_history(conn);
+    return conn->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY;
+}
+
 void conn_send_hello(struct conn *conn)
 {
     struct port_proof own = {0};
     Fleet__Proof proof;
-    const bool claims_history =
-        conn->port->identity.history.recoveries > 0 && conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN;
-    const Fleet__Proof *shown = conn->purpose == FLEET__PURPOSE__PURPOSE_RAFT || claims_history
+    const Fleet__Proof *shown = conn->purpose == FLEET__PURPOSE__PURPOSE_RAFT || claims_history(conn)
                                     ? conn_prove(conn, &proof, &own)
                                     : NULL;
     size_t size;
@@ -83,7 +95,7 @@ static void conn_send_welcome(struct conn *conn, bool accepted, const char *reas
     welcome.accepted = accepted;
     welcome.reason = (char *)reason;
     welcome.leader_address = (char *)leader_address;
-    if ((accepted && conn->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY) || conn->other_history)
+    if ((accepted && welcome_needs_proof(conn)) || conn->other_history)
         welcome.proof = (Fleet__Proof *)conn_prove(conn, &proof, &own);
     if (conn->purpose == FLEET__PURPOSE__PURPOSE_IDENTIFY) {
         welcome.wall_ms = wall_ms();

@@ -5,6 +5,7 @@ pki_libpki_a_SOURCES = \
 	pki/foreign.c pki/foreign.h \
 	pki/gnutls.c \
 	pki/key.c \
+	pki/known.c pki/known.h \
 	pki/name.c \
 	pki/pem.c \
 	pki/pki.h \

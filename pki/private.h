@@ -66,6 +66,7 @@ void pki_links_done(struct pki_links *links);
 struct pki_roots {
     struct pki_links links;
     const struct pki_blob *blobs;
+    struct pki_known *known; /* known.h */
 };
 
 /* -EINVAL: a host cannot trust that many authorities. */

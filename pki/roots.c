@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "pki/known.h"
 
 void pki_links_done(struct pki_links *links)
 {
@@ -47,6 +48,7 @@ int pki_roots_new(const struct pki_blob *blobs, size_t count, struct pki_roots *
         if (roots->links.items[i].info.name.kind != PKI_AUTHORITY)
             return err_set(err, -EINVAL, "a trusted certificate is not a CA certificate");
     roots->blobs = blobs;
+    roots->known = pki_known_new();
     *ret = TAKE_PTR(roots);
     return 0;
 }
@@ -56,5 +58,6 @@ void pki_roots_free(struct pki_roots *roots)
     if (roots == NULL)
         return;
     pki_links_done(&roots->links);
+    pki_known_free(roots->known);
     free(roots);
 }

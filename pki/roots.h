@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Trusted authorities that are parsed once, for many verifications. Parsing a certificate costs about as much
- * as checking a signature. They are immutable, so threads may share them. */
+ * as checking a signature. Threads may share them. */
 #pragma once
 
 #include "pki/pki.h"

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "base/hex.h"
+#include "pki/known.h"
 
 #define VERIFY_FLAGS                                                                 \
     (GNUTLS_VERIFY_DISABLE_TIME_CHECKS | GNUTLS_VERIFY_DISABLE_TRUSTED_TIME_CHECKS | \
@@ -76,7 +77,7 @@ struct search {
     const struct pki_link *path[PKI_CHAIN_MAX + 1];
     const struct pki_link *root; /* The end of the path if r is 0. */
     int r;                       /* The best result so far: 0, -EKEYEXPIRED or -EKEYREJECTED. */
-    uint64_t ended_ms;           /* For -EKEYEXPIRED: how long ago the path expired. */
+    uint64_t end_ms;             /* For 0 and -EKEYEXPIRED: when the path expires. */
     bool authority_ended;
     unsigned status; /* Why GnuTLS refused the path. */
 };
@@ -92,7 +93,7 @@ static unsigned check_path(const struct search *search, size_t count, const stru
 
 static void try_path(struct search *search, size_t count, const struct pki_link *root)
 {
-    const struct pki_link *ended = NULL;
+    const struct pki_link *first_to_end = search->path[0];
     unsigned status;
 
     search->paths++;
@@ -102,18 +103,13 @@ static void try_path(struct search *search, size_t count, const struct pki_link 
         return;
     }
     search->path[count] = root;
-    for (size_t i = 0; i <= count; i++)
-        if (search->path[i]->info.not_after_ms <= search->now_ms &&
-            (ended == NULL || search->path[i]->info.not_after_ms < ended->info.not_after_ms))
-            ended = search->path[i];
-    if (ended == NULL) {
-        search->r = 0;
-        search->root = root;
-        return;
-    }
-    search->r = -EKEYEXPIRED;
-    search->ended_ms = ended->info.not_after_ms;
-    search->authority_ended = ended != search->path[0];
+    for (size_t i = 1; i <= count; i++)
+        if (search->path[i]->info.not_after_ms < first_to_end->info.not_after_ms)
+            first_to_end = search->path[i];
+    search->root = root;
+    search->end_ms = first_to_end->info.not_after_ms;
+    search->authority_ended = first_to_end != search->path[0];
+    search->r = search->now_ms < search->end_ms ? 0 : -EKEYEXPIRED;
 }
 
 static void search_from(struct search *search, size_t count)
@@ -149,7 +145,7 @@ static int report_expired(const struct search *search, struct err *err)
 {
     char ended[64] = "", now[64] = "";
 
-    format_time(search->ended_ms, ended, sizeof(ended));
+    format_time(search->end_ms, ended, sizeof(ended));
     format_time(search->now_ms, now, sizeof(now));
     return err_set(err, -EKEYEXPIRED, "the %s expired on %s, and this host's clock shows %s",
                    search->authority_ended ? "CA that signed the certificate" : "certificate", ended, now);
@@ -177,7 +173,7 @@ static int report_rejected(const struct search *search, struct err *err)
 }
 
 static int verify(const struct pki_links *chain, const struct pki_links *roots, uint64_t now_ms,
-                  struct pki_info *ret, struct err *err)
+                  struct pki_info *ret, uint64_t *ret_end_ms, struct err *err)
 {
     struct search search = {.chain = chain, .roots = roots, .now_ms = now_ms, .r = -EKEYREJECTED};
 
@@ -189,6 +185,7 @@ static int verify(const struct pki_links *chain, const struct pki_links *roots, 
         return report_rejected(&search, err);
     *ret = chain->items[0].info;
     memcpy(ret->root, search.root->info.key_id, PKI_KEY_ID_SIZE);
+    *ret_end_ms = search.end_ms;
     return 0;
 }
 
@@ -204,6 +201,7 @@ int pki_roots_verify(const struct pki_roots *roots, const struct pki_blob *chain
                      uint64_t now_ms, struct pki_info *ret, struct err *err)
 {
     _cleanup_(pki_links_done) struct pki_links links = {0};
+    uint64_t end_ms = 0;
     int r;
 
     if (roots == NULL)
@@ -212,8 +210,14 @@ int pki_roots_verify(const struct pki_roots *roots, const struct pki_blob *chain
     while (chain_count > 1 && chain_count <= PKI_CHAIN_MAX &&
            is_among(&chain[chain_count - 1], roots->blobs, roots->links.count))
         chain_count--;
+    if (pki_known_find(roots->known, chain, chain_count, now_ms, ret))
+        return 0;
     r = open_chain(&links, chain, chain_count, err);
-    return r < 0 ? r : verify(&links, &roots->links, now_ms, ret, err);
+    if (r >= 0)
+        r = verify(&links, &roots->links, now_ms, ret, &end_ms, err);
+    if (r >= 0) /* At an earlier time, another path may have been valid. */
+        pki_known_add(roots->known, chain, chain_count, now_ms, end_ms, ret);
+    return r;
 }
 
 int pki_verify(const struct pki_blob *chain, size_t chain_count, const struct pki_blob *roots,
@@ -239,7 +243,7 @@ int pki_verify_pinned(const struct pki_blob *chain, size_t chain_count, const ui
             continue;
         const struct pki_links root = {.items = {links.items[i]}, .count = 1};
 
-        r = verify(&links, &root, now_ms, ret, err);
+        r = verify(&links, &root, now_ms, ret, &(uint64_t){0}, err);
         if (r == 0 && ret_root != NULL)
             *ret_root = i;
         return r;

@@ -391,6 +391,55 @@ static void test_proofs(void **state)
 #undef VERIFY
 }
 
+/* Each row follows on those above it, with the same roots. */
+static void test_a_known_chain_has_the_verdict_of_a_new_one(void **state)
+{
+    struct pki_blob forged = {xmemdup(by_a.data, by_a.size), by_a.size};
+    const struct pki_blob trusted[] = {a.certificate, c.certificate};
+    const struct {
+        struct pki_blob chain[2];
+        size_t count;
+        uint64_t now_ms;
+        int result;
+    } rows[] = {
+        {{by_a}, 0, NOW, -EKEYREJECTED},
+        {{by_a}, 1, NOW, 0},
+        {{by_a}, 1, MS_2030 - 1, 0},
+        {{by_a, a.certificate}, 2, NOW, 0},
+        {{by_a}, 1, MS_2030, -EKEYEXPIRED},
+        {{by_a}, 1, 0, 0},
+        {{by_a}, 1, MS_2030, -EKEYEXPIRED},
+        {{forged}, 1, NOW, -EKEYREJECTED},
+        {{by_a, by_a}, 2, NOW, -EKEYREJECTED},
+        {{by_b, b_a}, 2, NOW, 0},
+        {{by_b}, 1, NOW, -EKEYREJECTED},
+        {{by_b, c_b}, 2, NOW, -EKEYREJECTED},
+        {{by_b, b_a}, 2, MS_2031, -EKEYEXPIRED}, /* Only its root has ended. */
+        {{by_c}, 1, NOW, 0},
+        {{by_c}, 1, MS_2031, 0},
+        {{by_x}, 1, NOW, -EKEYREJECTED},
+    };
+    _cleanup_(pki_roots_freep) struct pki_roots *roots = NULL;
+
+    forged.data[forged.size - 1] ^= 1;
+    assert_int_equal(pki_roots_new(trusted, ARRAY_SIZE(trusted), &roots, NULL), 0);
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(rows); i++) {
+        const __typeof__(rows[0]) *row = &rows[i % ARRAY_SIZE(rows)];
+        struct pki_info known = {0}, fresh = {0};
+
+        assert_int_equal(pki_roots_verify(roots, row->chain, row->count, row->now_ms, &known, NULL),
+                         row->result);
+        assert_int_equal(
+            pki_verify(row->chain, row->count, trusted, ARRAY_SIZE(trusted), row->now_ms, &fresh, NULL),
+            row->result);
+        assert_memory_equal(known.fingerprint, fresh.fingerprint, sizeof known.fingerprint);
+        assert_memory_equal(known.root, fresh.root, sizeof known.root);
+    }
+    for (uint64_t now_ms = NOW; now_ms > NOW - 100; now_ms--) /* More than the table holds. */
+        assert_int_equal(pki_roots_verify(roots, CHAIN(by_b, b_a), now_ms, &(struct pki_info){0}, NULL), 0);
+    free(forged.data);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -408,6 +457,7 @@ int main(void)
         cmocka_unit_test(test_name_of_another_cluster),
         cmocka_unit_test(test_unknown_critical_extension),
         cmocka_unit_test(test_pinned),
+        cmocka_unit_test(test_a_known_chain_has_the_verdict_of_a_new_one),
     };
 
     return cmocka_run_group_tests(tests, make_world, end_world);
