@@ -236,7 +236,6 @@ static int run_command(int argc, char **argv)
     _cleanup_(strlist_done) struct strlist mountpoints = {0};
     uint64_t task, id, required;
     struct err err = {0};
-    struct rlimit files;
     int r = 0;
 
     if (count == 0 || parse_uint64(words[0], 0, MOVE_TASK_COUNT, &task) < 0 ||
@@ -254,9 +253,6 @@ static int run_command(int argc, char **argv)
         if (!state_directory_is_valid(sites[i].name))
             r = err_set(&err, -EINVAL, "\"%.64s\" is not a state directory", sites[i].name);
     }
-    (void)signal(SIGPIPE, SIG_IGN);
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* For deep trees. */
-        setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     if (r >= 0 && !(task == MOVE_TASK_CHECK_TARGET && options.forces)) /* That task looks at no data. */
         site_ask_mountpoints(sites, count, &mountpoints);
     for (size_t i = 0; i < count && mountpoints.count > 0; i++)
@@ -274,11 +270,15 @@ int main(int argc, char **argv)
 {
     const char *mode = argc == 3 ? argv[1] : "";
     struct err err = {0};
+    struct rlimit files;
     int r = 0;
 
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* For deep trees, and many tasks. */
+        setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     disk_claims_use(DISK_CLAIMS_DIRECTORY);
     if (streq(mode, LAUNCHER_OPTION))
-        launcher_serve(argv[2]);
+        r = launcher_serve(argv, run_command, &err);
     else if (streq(mode, WATCHER_OPTION))
         r = watcher_run(argv[0], argv[2], &err);
     else if (streq(mode, WATCHER_END_OPTION))

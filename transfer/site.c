@@ -53,11 +53,24 @@ static bool has_entry(int directory, const char *name)
     return directory >= 0 && (fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT);
 }
 
+/* readdir() would fetch a thousand entries. */
 bool site_has_entries(int directory, const char *name)
 {
-    _cleanup_(closedirp) DIR *dir = directory_open_at(directory, name, O_NOFOLLOW);
+    _cleanup_(closep) int fd = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    struct dirent64 buffer[2];
+    ssize_t size;
 
-    return has_entry(directory, name) && (dir == NULL || directory_next(dir) != NULL || errno != 0);
+    if (fd < 0)
+        return has_entry(directory, name);
+    while ((size = getdents64(fd, buffer, sizeof buffer)) > 0)
+        for (ssize_t at = 0; at < size;) {
+            const struct dirent64 *entry = (const void *)((const char *)buffer + at);
+
+            if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
+                return true;
+            at += entry->d_reclen;
+        }
+    return size < 0 && has_entry(directory, name);
 }
 
 static bool has_data(const struct site *site)

@@ -54,13 +54,13 @@ KINDS = {
     "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "programs/stream/exec.c",
                                     "programs/stream/container.c")),
     # test_moves.py shows the sandbox of its rsync.
-    "`fleet-move`": Kind("root", (*["fleetd/worker/move/query.c", "fleetd/worker/move/launcher.c"] * 2,
+    "`fleet-move`": Kind("root", (*["fleetd/worker/move/query.c"] * 2, "fleetd/worker/move/launcher.c",
                                   "transfer/jail.c", *["transfer/programs.c"] * 3, "transfer/trees/local_copy.c")),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),
     "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c"
-                                           for name in ("cleanup", "commands", "generator", "name", "task"))),
+                                           for name in ("cleanup", "commands", "commands", "generator", "name", "task"))),
 }
 NO_PROCESS_OF_A_UNIT = ("transfer/data.c",  # Its caller chooses the command, and is root.
                         "fleetd/agent/jobs/placeholder.c", "programs/health/probe.c", *("programs/health/checker.c",) * 2,

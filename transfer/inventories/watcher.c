@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/param.h>
+#include <time.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -17,7 +18,8 @@
 #include "transfer/programs.h"
 #include "units/local_state/watch.h"
 
-#define LOOK_MS 5000u /* A start waits no longer for the listing of a large tree. */
+#define SECOND_NS 1000000000
+#define LOOK_MS   5000u /* A start waits no longer for the listing of a large tree. */
 
 static void unseal(const struct inventories *all)
 {
@@ -80,6 +82,15 @@ static int end(const char *program, const char *key, int64_t last_ns, struct err
     return err_set(err, -EIO, "cannot run %s: %s", program, strerror(errno));
 }
 
+/* All watchers of a host wake at the same instant, which costs a fraction of as many single wake-ups. */
+static void await_beat(const sigset_t *signals, siginfo_t *ret_signal)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    (void)sigtimedwait(signals, ret_signal, &(struct timespec){.tv_nsec = SECOND_NS - MAX(now.tv_nsec, 1)});
+}
+
 int watcher_run(const char *program, const char *key, struct err *err)
 {
     _cleanup_(closep) int heartbeat = begin(key, err);
@@ -98,7 +109,7 @@ int watcher_run(const char *program, const char *key, struct err *err)
     for (last_ns = inventory_touch(heartbeat); stop.si_pid != 1;) {
         const int64_t before_ns = last_ns;
 
-        (void)sigtimedwait(&signals, &stop, &(struct timespec){.tv_sec = 1});
+        await_beat(&signals, &stop);
         last_ns = inventory_touch(heartbeat);
         if (last_ns < before_ns) { /* The clock was set back, so the units' writes would seem to be later. */
             _cleanup_(inventories_done) struct inventories all = inventories_lock(key, false);

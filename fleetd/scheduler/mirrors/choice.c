@@ -63,8 +63,11 @@ static uint64_t cost_of(const struct registry *registry, const struct registry_m
 
 static bool was_refused(const struct scheduler *scheduler, const char *unit, const char *machine_id)
 {
-    _cleanup_(freep) char *key = copy_key(unit, machine_id);
+    _cleanup_(freep) char *key = NULL;
 
+    if (name_map_count(&scheduler->mirrors->refusals) == 0)
+        return false;
+    key = copy_key(unit, machine_id);
     return name_map_get(&scheduler->mirrors->refusals, key) != NULL;
 }
 
@@ -271,25 +274,32 @@ static void prepare(struct scheduler *scheduler, const struct registry_move *mir
     }
 }
 
-/* The mirror's own group may be outdated, because it does not change while the machine is of no use. */
+/* The mirror's own group may be outdated, because it does not change while the machine is of no use. The
+ * group and the occupants follow from the registry alone. */
 static void check_fit(struct scheduler *scheduler, const struct registry_move *mirror, struct mirror_run *run)
 {
-    _cleanup_(move_group_done) struct move_group group = {0};
+    const struct registry *registry = scheduler->registry;
+    const bool is_known = run->group_version == registry_version(registry);
     _cleanup_(freep) char *misfit = NULL;
     const char *sharer;
 
     run->misfit_ms = scheduler->now_ms + SEARCH_MS;
     run->misfit = (struct err){0};
-    if (move_group_find(scheduler->registry, mirror_owner(scheduler->registry, mirror)->name, &group,
-                        &run->misfit) < 0)
-        return;
-    misfit = move_misfit(scheduler, &group, mirror->to);
-    sharer = move_group_occupant(scheduler->registry, &group, mirror->to);
+    run->group_version = 0;
+    if (!is_known) {
+        move_group_done(&run->group);
+        if (move_group_find(registry, mirror_owner(registry, mirror)->name, &run->group, &run->misfit) < 0)
+            return;
+    }
+    misfit = move_misfit(scheduler, &run->group, mirror->to);
+    sharer = is_known ? NULL : move_group_occupant(registry, &run->group, mirror->to);
     if (misfit != NULL)
         (void)err_set(&run->misfit, -EBUSY, "%s", misfit);
     else if (sharer != NULL)
         (void)err_set(&run->misfit, -EBUSY, "%s uses state of the same name on %s", sharer,
                       scheduler_hostname(scheduler, mirror->to));
+    else
+        run->group_version = registry_version(registry);
 }
 
 enum grievance {

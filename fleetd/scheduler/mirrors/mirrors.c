@@ -317,6 +317,7 @@ static void run_done(void *data)
 
     strlist_done(&run->prepared);
     strlist_done(&run->unhealthy);
+    move_group_done(&run->group);
     name_map_done(&run->migrations, NULL);
 }
 
@@ -367,22 +368,20 @@ uint64_t mirrors_deadline_ms(const struct scheduler *scheduler)
     return earlier_ms(all_due_ms(scheduler), scheduler->mirrors->due_ms);
 }
 
-void mirrors_review(struct scheduler *scheduler, struct effects *out)
+/* Gives each mirror a run, and ends all other runs. */
+static void list_runs(struct scheduler *scheduler)
 {
     struct mirrors *mirrors = scheduler->mirrors;
-    const bool reviews_all = scheduler->now_ms >= all_due_ms(scheduler);
 
-    if (scheduler->now_ms < mirrors_deadline_ms(scheduler))
-        return;
-    mirrors->due_ms = UINT64_MAX;
+    mirrors->count = 0;
+    mirrors->listed_version = registry_version(scheduler->registry);
     for (const struct registry_move *mirror = registry_mirrors(scheduler->registry); mirror != NULL;
          mirror = mirror->next) {
         struct mirror_run *run = update_run(scheduler, mirror);
 
-        if (reviews_all || scheduler->now_ms >= run->due_ms)
-            review(scheduler, mirror, run, out);
         run->is_seen = true;
-        mirrors->due_ms = earlier_ms(mirrors->due_ms, run->due_ms);
+        GROW(mirrors->all, mirrors->capacity, mirrors->count + 1);
+        mirrors->all[mirrors->count++] = run;
     }
     NAME_MAP_FOREACH (struct mirror_run, run, &mirrors->runs)
         if (run->is_seen) {
@@ -392,6 +391,29 @@ void mirrors_review(struct scheduler *scheduler, struct effects *out)
             run_done(run);
             name_map_remove(&mirrors->runs, run);
         }
+}
+
+void mirrors_review(struct scheduler *scheduler, struct effects *out)
+{
+    struct mirrors *mirrors = scheduler->mirrors;
+    const bool reviews_all = scheduler->now_ms >= all_due_ms(scheduler);
+    const struct registry_move *mirror = registry_mirrors(scheduler->registry);
+
+    if (scheduler->now_ms < mirrors_deadline_ms(scheduler))
+        return;
+    if (mirrors->listed_version != registry_version(scheduler->registry))
+        list_runs(scheduler);
+    mirrors->due_ms = UINT64_MAX;
+    for (size_t i = 0, at = 0; i < mirrors->count; i++) {
+        struct mirror_run *run = mirrors->all[i];
+
+        if (reviews_all || scheduler->now_ms >= run->due_ms) {
+            for (; at < i; at++)
+                mirror = mirror->next;
+            review(scheduler, mirror, run, out);
+        }
+        mirrors->due_ms = earlier_ms(mirrors->due_ms, run->due_ms);
+    }
     if (!reviews_all)
         return;
     mirrors->reviewed_ms = scheduler->now_ms;
@@ -402,12 +424,15 @@ void mirrors_review(struct scheduler *scheduler, struct effects *out)
 void mirrors_take_reply(struct scheduler *scheduler, uint64_t request, const char *error,
                         struct move_progress progress)
 {
-    NAME_MAP_FOREACH (struct mirror_run, run, &scheduler->mirrors->runs)
+    for (size_t i = 0; i < scheduler->mirrors->count; i++) {
+        struct mirror_run *run = scheduler->mirrors->all[i];
+
         if (attempt_take_reply(scheduler, &run->attempt, request, error, progress,
                                run->job == MIRROR_CHECK     ? &run->lack
                                : run->job == MIRROR_EXAMINE ? &(struct err){0}
                                                             : &run->error))
             scheduler->mirrors->due_ms = run->due_ms = 0;
+    }
 }
 
 void mirrors_init(struct scheduler *scheduler)
@@ -421,5 +446,6 @@ void mirrors_done(struct scheduler *scheduler)
     name_map_done(&scheduler->mirrors->runs, run_done);
     name_map_done(&scheduler->mirrors->wishes, NULL);
     name_map_done(&scheduler->mirrors->refusals, NULL);
+    free(scheduler->mirrors->all);
     free(scheduler->mirrors);
 }

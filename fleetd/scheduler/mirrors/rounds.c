@@ -17,6 +17,11 @@
 #define RECHECK_MS     10000u
 #define ROUNDS_MAX     4u /* At a time, on one machine. First copies, which may be long, get half of them. */
 
+/* For mirror_next_round_ms(). */
+#define QUICK_MS          250u
+#define BATCHES_MIN       6u /* In one interval. */
+#define BATCH_STEP_MS_MAX 5000u
+
 static void end_job(struct mirror_run *run)
 {
     run->job = MIRROR_IDLE;
@@ -70,16 +75,39 @@ static bool has_failed(const struct scheduler *scheduler, const struct attempt *
 
 /* ---- what is due ---- */
 
+static bool uses_machine(const struct mirror_run *run, const char *machine_id)
+{
+    return streq(run->from, machine_id) || streq(run->to, machine_id);
+}
+
+/* A round has ended on this machine, so the one that has waited longest need not await the next poll. */
+static void pass_turn(const struct scheduler *scheduler, const char *machine_id)
+{
+    struct mirrors *mirrors = scheduler->mirrors;
+    struct mirror_run *next = NULL;
+
+    for (size_t i = 0; i < mirrors->count; i++) {
+        struct mirror_run *other = mirrors->all[i];
+
+        if (other->waiting_ms != 0 && other->due_ms > scheduler->now_ms && uses_machine(other, machine_id) &&
+            (next == NULL || other->waiting_ms < next->waiting_ms))
+            next = other;
+    }
+    if (next != NULL)
+        mirrors->due_ms = next->due_ms = scheduler->now_ms;
+}
+
 /* A round that has waited longer counts like one that runs, so that busy mirrors do not keep all turns. */
 static bool has_turn(const struct scheduler *scheduler, const struct mirror_run *run, const char *machine_id)
 {
     unsigned all = 0, first = 0;
 
-    NAME_MAP_FOREACH (const struct mirror_run, other, &scheduler->mirrors->runs) {
+    for (size_t i = 0; i < scheduler->mirrors->count; i++) {
+        const struct mirror_run *other = scheduler->mirrors->all[i];
         const bool is_ahead = (other->job == MIRROR_ROUND && !mirror_round_is_slow(scheduler, other)) ||
                               (other->waiting_ms != 0 && other->waiting_ms < run->waiting_ms);
 
-        if (is_ahead && (streq(other->from, machine_id) || streq(other->to, machine_id))) {
+        if (is_ahead && uses_machine(other, machine_id)) {
             all += other->copy.exists;
             first += !other->copy.exists;
         }
@@ -175,12 +203,23 @@ static bool is_claimed(struct attempt_step s, const struct mirror_run *run)
            switchover_round_is_ordinary(s.scheduler, s.move);
 }
 
+uint64_t mirror_next_round_ms(uint64_t round_ms, uint64_t interval_ms, bool was_quick, size_t mirror_count)
+{
+    const uint64_t step_ms = earlier_ms(interval_ms / BATCHES_MIN, BATCH_STEP_MS_MAX);
+
+    if (!was_quick || mirror_count <= ROUNDS_MAX || step_ms < 2 * QUICK_MS)
+        return round_ms + interval_ms;
+    return round_ms + interval_ms - round_ms % interval_ms % step_ms;
+}
+
 static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
                                  const struct registry_unit *owner, uint64_t interval_ms, uint64_t waited_ms)
 {
     const bool is_outdated = run->round_ms == 0 || run->round_ms < run->last_round_ms || run->failures > 0 ||
                              run->lacking_ms != 0 || (run->tag != 0 && run->tag != run->copy.tag);
-    const uint64_t due_ms = later_ms(run->retry_ms, is_outdated ? 0 : run->round_ms + interval_ms);
+    const uint64_t next_ms =
+        mirror_next_round_ms(run->round_ms, interval_ms, run->was_quick, s.scheduler->mirrors->count);
+    const uint64_t due_ms = later_ms(run->retry_ms, is_outdated ? 0 : next_ms);
     const bool is_for_claim = is_claimed(s, run);
     int r;
 
@@ -306,6 +345,9 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
                                          attempt->target.result.generation,
                                          .is_damaged = false};
         run->round_ms = attempt->begin_ms;
+        run->was_quick = s.scheduler->now_ms - attempt->begin_ms <= QUICK_MS;
+        pass_turn(s.scheduler, run->from);
+        pass_turn(s.scheduler, run->to);
         run->pause_ms = attempt->source.result.pause_ms ?: run->pause_ms;
         run->failures = 0;
         end_job(run);

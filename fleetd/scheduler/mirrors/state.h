@@ -37,6 +37,7 @@ struct mirror_run {
 
     struct mirror_copy copy;
     uint64_t round_ms;      /* When the last good round began, in the present sessions; 0: there was none. */
+    bool was_quick;         /* That round has taken so little time that it can share a wake-up. */
     uint64_t pause_ms;      /* Of the last round that froze the units. */
     uint64_t last_round_ms; /* A shutdown needs a copy from after this time; 0: its units have not stopped. */
     uint64_t claim_ms;      /* When a round has last begun for a claim on a disk; 0: none has. */
@@ -67,6 +68,8 @@ struct mirror_run {
     /* Why a failover to the machine would fail; "": there is no such reason. */
     struct err lack, unprepared, misfit;
     uint64_t check_ms, misfit_ms; /* When 'lack' and 'misfit' are to be found again. */
+    struct move_group group;      /* The present one, as of the last check of the fit. */
+    uint64_t group_version;       /* The registry's, if that check has found no misfit; otherwise 0. */
     uint64_t doubted_ms;          /* Since when the machine is silent or unfit; 0: it is not. */
     uint64_t search_ms;           /* No other machine is sought before. */
     uint64_t prepare_ms;          /* When a failed preparation is repeated; 0: none has failed. */
@@ -89,7 +92,10 @@ struct mirror_wish {
 };
 
 struct mirrors {
-    struct name_map runs;          /* By id. */
+    struct name_map runs;    /* By id. */
+    struct mirror_run **all; /* The same in the registry's order, as of 'listed_version'. */
+    size_t count, capacity;
+    uint64_t listed_version;
     struct name_map wishes;        /* By unit. */
     struct name_map refusals;      /* Until when a machine is not chosen again, by copy_key(). */
     uint64_t due_ms;               /* No run has an earlier one. */

@@ -187,12 +187,30 @@ static bool is_unhealthy(const struct scheduler *scheduler, const struct host *h
     return false;
 }
 
+/* The usual result of search(), without a look at all units of the home. */
+static bool has_running_writer(const struct scheduler *scheduler, const struct registry_move *mirror,
+                               const struct host *home)
+{
+    const struct search s = {scheduler, mirror, &mirror->group, .home = home};
+
+    for (size_t i = 0; i < mirror->group.units.count && home != NULL && home->state == MACHINE_READY; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
+
+        if (unit != NULL && streq(unit->target, mirror->from) && writes(&s, unit) &&
+            copy_may_run(host_report(home, unit->name)))
+            return true;
+    }
+    return false;
+}
+
 void writers_survey(const struct scheduler *scheduler, const struct registry_move *mirror,
                     struct mirror_run *run)
 {
     const struct host *home = host_find(scheduler->hosts, mirror->from);
     const uint64_t written_ms = run->was_written ? scheduler->now_ms : run->written_ms,
-                   found_ms = search(scheduler, mirror, &mirror->group).written_ms;
+                   found_ms = has_running_writer(scheduler, mirror, home)
+                                  ? scheduler->now_ms
+                                  : search(scheduler, mirror, &mirror->group).written_ms;
     _cleanup_(strlist_done) struct strlist before = {0};
 
     if (run->was_written)

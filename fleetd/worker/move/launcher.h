@@ -8,6 +8,7 @@
 
 #include <stddef.h>
 
+#include "base/err.h"
 #include "base/str.h"
 
 #define LAUNCHER_OPTION  "--launcher"
@@ -17,5 +18,10 @@ enum launcher_fd { LAUNCHER_ERROR, LAUNCHER_OUTPUT, LAUNCHER_INPUT, LAUNCHER_FD_
 
 /* The input may be -1. Returns a negative errno. */
 int launcher_send(int socket, const struct strlist *argv, const int fds[static LAUNCHER_FD_COUNT]);
-/* 'program' is the path of fleet-move. */
-void launcher_serve(const char *program);
+
+/* Does what fleet-move does with these arguments, and returns its exit status. */
+typedef int launcher_command(int argc, char **argv);
+
+/* 'argv' is that of main(): the program, LAUNCHER_OPTION, and the path of fleet-move. While that path leads
+ * to this very program, a task's process calls 'command'. SIGPIPE must be ignored. */
+int launcher_serve(char **argv, launcher_command *command, struct err *err);

@@ -4,6 +4,7 @@
 
 #include "tests/unit/scheduler/mirror-world.h"
 
+#include "fleetd/scheduler/mirrors/rounds.h"
 #include "protocol/disk_uses.h"
 
 /* ---- never two writers ---- */
@@ -437,6 +438,59 @@ static void test_busy_mirrors_let_the_others_have_rounds(void **state)
     for (const struct registry_move *m = registry_mirrors(w->registry); m != NULL; m = m->next)
         assert_true(copy_on(m->to, m->id)->rounds > 0 &&
                     w->now_ms - copy_on(m->to, m->id)->moment_ms < 25000);
+}
+
+static void test_quick_rounds_gather_and_are_never_late(void **state)
+{
+    static const struct {
+        uint64_t round_ms, interval_ms;
+        bool was_quick;
+        size_t mirror_count;
+        uint64_t next_ms;
+    } rows[] = {
+        {61000, 30000, true, 100, 90000},
+        {64999, 30000, true, 100, 90000},
+        {65000, 30000, true, 100, 95000},
+        {90300, 30000, true, 100, 120000}, /* It has waited for its turn. */
+        {61000, 30000, false, 100, 91000},
+        {61000, 30000, true, 4, 91000},
+        {61000, 30000, true, 5, 90000},
+        {61100, 1000, true, 100, 62100},
+        {14000, 3600000, true, 100, 3610000},
+        {71200, 7000, true, 100, 78166},
+        {78200, 7000, true, 100, 85166},
+        {61000, 0, true, 100, 61000},
+    };
+
+    begin(MANUAL);
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        assert_int_equal(mirror_next_round_ms(rows[i].round_ms, rows[i].interval_ms, rows[i].was_quick,
+                                              rows[i].mirror_count),
+                         rows[i].next_ms);
+}
+
+/* Twelve rounds of 200 ms are due at once, and the two machines take four at a time. */
+static void test_a_waiting_round_begins_when_another_one_ends(void **state)
+{
+    uint64_t oldest_ms = 0;
+
+    begin(MANUAL);
+    becomes(w, "c", DRAINING);
+    for (unsigned i = 0; i < 11; i++) {
+        _cleanup_(freep) char *name = xasprintf("idle-%u.service", i),
+                              *text = xasprintf(DATA("%u") "MirrorIntervalSec=30s\n", i);
+
+        user_applies(w, name, text);
+    }
+    pass(60000);
+    gets_new_leader("abc");
+    pass(60000);
+    for (unsigned step = 0; step < 90000 / STEP_MS; step++) {
+        pass(STEP_MS);
+        for (const struct registry_move *m = registry_mirrors(w->registry); m != NULL; m = m->next)
+            oldest_ms = later_ms(oldest_ms, w->now_ms - copy_on(m->to, m->id)->moment_ms);
+    }
+    assert_in_range(oldest_ms, 30000, 30500);
 }
 
 /* ---- the machine of a mirror ---- */
@@ -977,6 +1031,8 @@ int main(void)
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
+        TEST(test_quick_rounds_gather_and_are_never_late),
+        TEST(test_a_waiting_round_begins_when_another_one_ends),
         TEST(test_the_old_home_keeps_its_data_and_gets_a_new_mirror),
         TEST(test_a_round_refuses_privileged_files_of_an_untrusted_home),
         TEST(test_a_move_to_the_mirror_swaps_the_machines),
