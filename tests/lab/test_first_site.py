@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from containers import Image, Registry, set_up_podman
 from docker import give_docker
@@ -82,6 +82,21 @@ class World:
             host.write("/etc/ssl/certs/s3.pem", self.s3.certificate)
 
 
+def release_and_undo(lab: Lab, visit: Callable[[], str]) -> None:
+    def release(program: str, status: int) -> None:
+        lab.node4.write(f"{HOME}/shop/web.py", program)
+        laptop(lab, "cd shop; " + example(PAGE, "fleetctl apply"), status)
+
+    release(WEB.replace("send_response(200)", "send_response(500)"), 1)
+    assert visit() == "Orders: 1"
+    release(WEB.replace("Orders: ", "Mistakes: "), 0)
+    assert visit() == "Mistakes: 1"
+    said = laptop(lab, example(PAGE, "fleetctl rollback"))
+    assert "rolled-back" in said and "undoing release 3" in said, said
+    assert visit() == "Orders: 1"
+    lab.node4.write(f"{HOME}/shop/web.py", WEB)
+
+
 def restore_a_dropped_table(lab: Lab) -> None:
     sql = "fleetctl exec shop-db psql -U postgres -Atc"
     before = laptop(lab, "date -u -d 1sec '+%F %T UTC'").strip()
@@ -124,6 +139,7 @@ def test_from_setup_to_a_power_cut(lab: Lab) -> None:
     repository = {"s3:https://s3.example.com/backups": f"{world.s3.url}/fleet -E RESTIC_PASSWORD"}
     assert "shop-db.service is saved" in follow("--now backup", repository, **SECRETS)
     follow("--now alerts", WEBHOOK_URL=f"{world.receiver.url}/hook")
+    release_and_undo(lab, visit)
     restore_a_dropped_table(lab)
     restored_at = time.monotonic()
     release_from_ci(lab, world)
