@@ -23,9 +23,9 @@ def registry_of(cluster: Cluster) -> Registry:
     return registry
 
 
-def write(cluster: Cluster, name: str, *lines: str, image: str = "plain:1") -> str:
+def write(cluster: Cluster, name: str, *lines: str, image: str = "plain:1", watch: str = "100ms") -> str:
     return write_quadlet(cluster.hosts[0], f"{name}.container", f"Image={registry_of(cluster).address}/{image}", *lines,
-                         "[X-Fleet]", "UpdateWatchSec=100ms")
+                         "[X-Fleet]", f"UpdateWatchSec={watch}")
 
 
 def ctl(cluster: Cluster, *arguments: str, status: int = 0) -> str:
@@ -124,17 +124,22 @@ def test_only_a_bridge_of_fleet_lets_data_return_by_itself(cluster: Cluster) -> 
     [host] = cluster.hosts
     registry_of(cluster)
     podman(host, "network", "create", "shared")
-    for name, lines, returns in (("own", [], True), ("taken", ["NetworkName=shared"], False),
-                                 ("lan", ["Driver=macvlan", "Subnet=192.0.2.0/24"], False)):
+    for name, lines, leak in (("own", [], ""), ("taken", ["NetworkName=shared"], "is in the network of taken.network"),
+                              ("lan", ["Driver=macvlan", "Options=parent=eth0", "Subnet=192.0.2.0/24"],
+                               "is in the network of lan.network"),
+                              ("joined", ["NetworkName=front"], "shares the network front with proxy.service")):
         write_quadlet(host, f"{name}/{name}.network", *lines)
         options = (f"Network={name}.network", f"Volume={name}:/data")
         write(cluster, f"{name}/{name}-web", *options, "[X-Fleet]", "RollbackWithState=yes")
         ctl(cluster, "apply", f"/root/{name}")
-        write(cluster, f"{name}/{name}-web", *options, "Exec=false", "[X-Fleet]", "RollbackWithState=yes")
+        if name == "joined":
+            write(cluster, "proxy/proxy", "Network=front")
+            ctl(cluster, "apply", "/root/proxy")
+        write(cluster, f"{name}/{name}-web", *options, "Entrypoint=/bin/false", "[X-Fleet]", "RollbackWithState=yes", watch="3s")
         output = ctl(cluster, "apply", f"/root/{name}", status=1)
-        assert ("no write is lost" in output) == returns, output
-        assert (f"is in the network of {name}.network" in output) != returns, output
+        assert ("no write is lost" in output) == (leak == "") and leak in output, output
         ctl(cluster, "destroy", f"{name}/")
+    ctl(cluster, "destroy", "proxy/")
 
 
 @lab_test(tier="long", deadline_s=240)

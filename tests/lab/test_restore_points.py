@@ -23,7 +23,7 @@ if schema.exists() and int(schema.read_text()) > version:
 schema.write_text(str(version))
 other = socket.create_server(("", 3000) if os.environ.get("OTHER") == "3000" else ("127.0.0.1", 0))
 datagrams = socket.socket(type=socket.SOCK_DGRAM)
-datagrams.bind(("", int(os.environ["PORT"])) if os.environ.get("OTHER") == "udp" else ("127.0.0.1", 0))
+datagrams.bind(("", int(os.environ["PORT"])) if os.environ.get("OTHER") == "udp" else ("", 0))  # Like a client.
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(status)

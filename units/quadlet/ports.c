@@ -7,6 +7,17 @@
 #include "units/notation.h"
 #include "units/requirements.h"
 
+bool quadlet_network_is_builtin(const char *name)
+{
+    static const char *const words[] = {"bridge", "host",    "none",       "pasta",
+                                        "podman", "private", "slirp4netns"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (streq(name, words[i]))
+            return true;
+    return false;
+}
+
 bool quadlet_has_own_network(const struct quadlet *quadlet)
 {
     for (size_t i = 0; i < quadlet->networks.count; i++)

@@ -10,6 +10,9 @@
 
 /* False if the container uses the network of a pod or of another container. */
 bool quadlet_has_own_network(const struct quadlet *quadlet);
+
+/* Whether the word in Network= is Podman's default network, or one of its modes. */
+bool quadlet_network_is_builtin(const char *name);
 bool quadlet_can_publish(const struct quadlet *quadlet);
 
 /* The value of PublishPort= for an announced port. The caller owns it. */

@@ -16,6 +16,7 @@
 #include "base/directory.h"
 #include "base/str.h"
 #include "fleetd/agent/cgroup_root.h"
+#include "fleetd/agent/ports/port_probe.h"
 #include "units/privacy.h"
 
 #define TCP_LISTEN_STATE      0x0a
@@ -236,10 +237,13 @@ enum listener port_listener_exactly(unsigned port, const char *service)
     return find_listener(port, service, is_outside);
 }
 
+/* A program that only sends datagrams, such as a logger, has a port of the kernel's choice. */
 static unsigned find_other(const char *service, uint8_t protocol, const struct strlist *known)
 {
     struct listenings found = {0};
     const unsigned offset = protocol == IPPROTO_UDP ? OPEN_PORT_UDP : 0;
+    const struct client_ports clients =
+        protocol == IPPROTO_UDP ? port_client_range() : (struct client_ports){0};
     unsigned port = 0;
 
     (void)ask_kernel(AF_INET, protocol, 0, &found);
@@ -247,6 +251,8 @@ static unsigned find_other(const char *service, uint8_t protocol, const struct s
     for (const struct listening *item = found.items; item < found.items + found.count && port == 0; item++) {
         _cleanup_(freep) char *number = xasprintf("%u", item->port + offset);
 
+        if (item->port >= clients.low && item->port <= clients.high)
+            continue;
         if (item->group != 0 && !item->is_loopback && !strlist_has(known, number) &&
             !is_outside(item, service))
             port = item->port + offset;

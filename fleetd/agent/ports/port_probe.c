@@ -35,18 +35,25 @@ bool port_is_free(unsigned port)
            can_bind(AF_INET6, SOCK_STREAM, port) && can_bind(AF_INET6, SOCK_DGRAM, port);
 }
 
-void port_check_range(unsigned first, unsigned last)
+struct client_ports port_client_range(void)
 {
-    unsigned long low, high;
+    struct client_ports range = {0};
     char line[64], *rest;
 
-    if (file_read_head(LOCAL_PORT_RANGE, line, sizeof line) <= 0)
-        return;
-    low = strtoul(line, &rest, 10);
-    high = strtoul(rest, NULL, 10);
-    if (first <= high && low <= last)
-        log_warn("dynamic_ports (%u-%u) overlaps net.ipv4.ip_local_port_range (%lu-%lu): an outgoing "
+    if (file_read_head(LOCAL_PORT_RANGE, line, sizeof line) > 0) {
+        range.low = (unsigned)strtoul(line, &rest, 10);
+        range.high = (unsigned)strtoul(rest, NULL, 10);
+    }
+    return range;
+}
+
+void port_check_range(unsigned first, unsigned last)
+{
+    const struct client_ports clients = port_client_range();
+
+    if (first <= clients.high && clients.low <= last)
+        log_warn("dynamic_ports (%u-%u) overlaps net.ipv4.ip_local_port_range (%u-%u): an outgoing "
                  "connection can take the port of a unit. Change one of the ranges, or set "
                  "net.ipv4.ip_local_reserved_ports",
-                 first, last, low, high);
+                 first, last, clients.low, clients.high);
 }

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/move/attempt.h"
 #include "fleetd/scheduler/state.h"
+#include "raftstore/registry/applications.h"
 #include "units/privacy.h"
 
 struct port_look {
@@ -45,6 +46,33 @@ static void ask(struct scheduler *scheduler, const struct registry_unit *unit,
     }
 }
 
+/* Different files can name one network, so only the machine's names tell who shares it. */
+static void find_neighbour(const struct registry *registry, const struct registry_unit *unit,
+                           const struct host *host, const char *networks, struct err *leak)
+{
+    const uint64_t set = registry_application_member(registry, unit->name)->set;
+    _cleanup_(strlist_done) struct strlist own = {0};
+
+    strlist_add_split(&own, networks, ' ');
+    for (const struct host_report *other = host->reports; other != NULL; other = other->hh.next) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+        const struct registry_unit *member;
+
+        if (other->report.details->networks[0] == '\0' || !copy_may_run(&other->report))
+            continue;
+        member = registry_application_member(registry, other->unit);
+        if (member == NULL || member->set == set)
+            continue;
+        strlist_add_split(&names, other->report.details->networks, ' ');
+        for (size_t i = 0; i < names.count; i++)
+            if (strlist_has(&own, names.items[i])) {
+                (void)err_set(leak, -EBUSY, "%s shares the network %s with %s of another application",
+                              unit->name, names.items[i], other->unit);
+                return;
+            }
+    }
+}
+
 /* Returns whether the copy has had a reply. A dynamic port is known from the report of a ready copy on. */
 static bool look_at(struct scheduler *scheduler, const struct registry_unit *unit, const struct host *host,
                     struct port_looks *looks, bool repeats, struct effects *out)
@@ -59,6 +87,8 @@ static bool look_at(struct scheduler *scheduler, const struct registry_unit *uni
                       scheduler_hostname(scheduler, host->id));
     if (report != NULL && report->details->leak[0] != '\0' && looks->leak.text[0] == '\0')
         (void)err_set(&looks->leak, -EBUSY, "%s %s", unit->name, report->details->leak);
+    if (report != NULL && report->details->networks[0] != '\0' && looks->leak.text[0] == '\0')
+        find_neighbour(scheduler->registry, unit, host, report->details->networks, &looks->leak);
     if (!shares_host_network(unit) || !copy_is_ready(report, unit) || !attempt_can_ask(scheduler, host->id))
         return true;
     look = NAME_MAP_ENSURE(&looks->copies, key, struct port_look);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leaks of a restore point that only a machine can see (docs/design/restore-points.md): private ports
- * that it has not closed, networks that are no bridge of its own, and ports on which a unit listens although
+ * that it has not closed, networks that others can use, and ports on which a unit listens although
  * its file does not name them. */
 #pragma once
 

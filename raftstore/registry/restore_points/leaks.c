@@ -11,6 +11,7 @@
 #include "raftstore/registry/restore_points/points.h"
 #include "units/privacy.h"
 #include "units/quadlet/flags.h"
+#include "units/quadlet/ports.h"
 
 static bool listens_on_network(const struct unit_file *file)
 {
@@ -33,15 +34,11 @@ static bool publishes_ports(const struct unit_file *file)
 /* NULL: each is Podman's own, or comes with the unit. */
 static const char *find_outside_network(const struct quadlet *quadlet)
 {
-    static const char *const own[] = {"bridge", "host", "none", "pasta", "podman", "private", "slirp4netns"};
-
     for (size_t i = 0; i < quadlet->networks.count; i++) {
         const char *name = quadlet->networks.items[i];
-        bool is_own = str_has_suffix(name, ".network") || str_has_suffix(name, ".container");
 
-        for (size_t j = 0; j < ARRAY_SIZE(own); j++)
-            is_own = is_own || streq(name, own[j]);
-        if (!is_own)
+        if (!str_has_suffix(name, ".network") && !str_has_suffix(name, ".container") &&
+            !quadlet_network_is_builtin(name))
             return name;
     }
     return NULL;

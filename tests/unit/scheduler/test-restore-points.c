@@ -162,6 +162,34 @@ static void web_fails_in_a_foreign_network(void)
     web_fails();
 }
 
+static void web_fails_beside(const char *networks)
+{
+    _cleanup_(freep) char *text = NULL;
+    struct machine *home;
+
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    home = machine_of(w, placed_on(w, SITE));
+    text = xasprintf(PLAIN "[X-Fleet]\nMachineID=%s\n", home->id);
+    user_submits(w, "proxy.service", text, LAUNCHED);
+    pass(STEP_MS);
+    item_of(home, "proxy.service")->networks = networks;
+    item_of(home, SITE)->networks = "back front";
+    item_of(machine_of(w, placed_on(w, DB)), DB)->networks = "back";
+    reports(w, placed_on(w, "proxy.service"), "proxy.service", "active");
+    web_fails();
+}
+
+static void web_fails_beside_a_proxy(void)
+{
+    web_fails_beside("other front");
+}
+
+static void web_fails_beside_a_stranger(void)
+{
+    web_fails_beside("other fro");
+}
+
 static void sync_fails(void)
 {
     host("a")->fails[MOVE_TASK_SYNC_POINT] = true;
@@ -232,6 +260,8 @@ static void each_trial_gets_its_verdict(void **state)
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, private_web_fails, POINT_RETURNED, 1},
         {SITE_AT(2), NULL, web_listens_and_fails, POINT_FAILED, 2},
         {SITE_AT(2), NULL, web_fails_in_a_foreign_network, POINT_FAILED, 2},
+        {SITE_AT(2), NULL, web_fails_beside_a_proxy, POINT_FAILED, 2},
+        {SITE_AT(2), NULL, web_fails_beside_a_stranger, POINT_RETURNED, 1},
         {SITE_AT(2), NULL, sync_fails, POINT_RETURNED, 1},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_appears_and_web_fails, POINT_FAILED, 2},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_comes_and_goes, POINT_FAILED, 2},

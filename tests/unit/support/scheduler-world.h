@@ -41,7 +41,7 @@ struct item {
     const char *error;                /* NULL: none. */
     const char *preparing;            /* The progress of a preparation; NULL: there is none. */
     const char *last_exit;            /* NULL: unknown. */
-    const char *leak;                 /* NULL: none. */
+    const char *leak, *networks;      /* NULL: none. */
     char hash[UNIT_HASH_SIZE];        /* Of its file; "": unknown. */
     char wanted_hash[UNIT_HASH_SIZE]; /* The assigned one, if the world has 'hashes'. */
 };
