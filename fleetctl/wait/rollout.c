@@ -300,6 +300,11 @@ static void say_ended(struct rollout_follower *f, const char *name, const json_t
         if (!board_has_rows(board))
             print_error("Unit %s: %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision,
                         separator, reason);
+    } else if (streq(ctl_api_text(rollout, "state"), "failed")) {
+        outcome = xasprintf("failed%s%s", separator, reason);
+        if (!board_has_rows(board))
+            print_error("Unit %s has failed (revision %" JSON_INTEGER_FORMAT ")%s%s", name, revision,
+                        separator, reason);
     } else if (f->kind == ROLLOUT_KIND_ROLLBACK) {
         restored = revision_text(find_restored(f->ctl, name, rollout));
         outcome = xasprintf("rolled back to %s%s%s%s", restored, hosts, separator, reason);

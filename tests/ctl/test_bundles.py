@@ -46,6 +46,7 @@ def test_bundles_are_tried_again_only_after_a_busy_host_or_proxy(b: Bench) -> No
     for response in (*BUSY, {"status": 404, "message": ""}):
         b.fake.reset()
         applies(b, WEB, 5)
+        b.fake.on("GET", f"/rollouts/{WEB}", times=2, json=rollout(WEB, 5, "running"))
         b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 5, "done"))
         b.fake.has_bundles = False
         b.fake.on("POST", "/bundle", **response)
@@ -66,7 +67,8 @@ def test_bundles_hide_no_failed_rollout(b: Bench) -> None:
             b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": history[:end["revision"] - 3]})
             b.fake.on("GET", f"/rollouts/{WEB}", call=lambda _, end=end: end if len(b.fake.requests("POST", "/wait")) > 1
                       else rollout(WEB, 5, "running"))
-            said.append(b.expect([*options, "apply", WEB], 1, ["no such file"], ["exit-code"], env=env))
+            said.append(b.expect([*options, "apply", WEB], 1, ["no such file"], None, env=env))
+            assert "exit-code" in said[-1][1] + said[-1][2], said
         assert "rolled out" not in said[1][1] and said[0][1] == said[1][1], said
         assert any(bundle[0].endswith("/wait") and "/rollouts/" in bundle[1] for bundle in b.fake.bundles), b.fake.bundles
 
