@@ -20,6 +20,7 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "units/name.h"
 
 void batch_free(void *data)
@@ -227,7 +228,7 @@ static int check_restart(const struct batch *batch, struct item *item, struct er
         return err_set(err, -EINVAL, "it is inactive: it cannot be restarted");
     item->desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     item->failure = why_not_restarted(batch, item->name);
-    return check_paused(batch, item, err);
+    return point_check_start(batch->registry, item->before, err) ?: check_paused(batch, item, err);
 }
 
 /* Checks "stop". The item may also have the desired state "loaded", for leaders that do not know "stop". */
@@ -418,6 +419,8 @@ static int check_item(struct batch *batch, struct item *item, struct err *err)
         return check_apply(batch, item, err);
     if (item->created && item->text.text == NULL)
         return instantiate(batch, item, err);
+    if (!item->created && item->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
+        return point_check_start(batch->registry, item->before, err);
     return 0;
 }
 

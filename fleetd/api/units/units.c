@@ -18,6 +18,7 @@
 #include "fleetd/scheduler/checks/checks.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "units/name.h"
 #include "units/quadlet/databases.h"
 #include "units/quadlet/release.h"
@@ -404,6 +405,8 @@ static int put_update(struct put *put, struct api_request *request, const struct
         return api_answer_error(request, 409, "must provide DesiredState to update existing unit");
     r = api_change_check_state(request->name, unit->requirements->has_replicas, put->state, &change.desired,
                                err);
+    if (r >= 0 && change.desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
+        r = point_check_start(api_registry(request), unit, err);
     if (r < 0)
         return r;
     set_text(&change, put);

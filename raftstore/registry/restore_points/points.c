@@ -11,6 +11,7 @@
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/releases/releases.h"
+#include "raftstore/registry/replicas.h"
 #include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/store.h"
 #include "raftstore/registry/state.h"
@@ -304,6 +305,49 @@ const struct registry_point *registry_undone_point(const struct registry *regist
             return undone;
     }
     return NULL;
+}
+
+/* The newest release that has brought files; NULL: there is none. */
+static const struct registry_release *newest_forward(const struct registry *registry, uint64_t set)
+{
+    const struct release_list *list;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(set, id);
+    list = registry_releases(registry, id);
+    for (size_t i = list != NULL ? list->count : 0; i-- > 0;)
+        if (list->items[i].kind == RELEASE_APPLY || list->items[i].kind == RELEASE_IMAGE)
+            return &list->items[i];
+    return NULL;
+}
+
+static bool has_taken_back(const struct registry_point *point, const struct registry_release *release)
+{
+    if (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE)
+        return false;
+    return release->number == point->release ||
+           (point->was_opened && release->wall_ms < point->verdict_wall_ms);
+}
+
+int point_check_start(const struct registry *registry, const struct registry_unit *unit, struct err *err)
+{
+    const struct registry_unit *member = registry_application_member(registry, unit->name);
+    const struct registry_release *release =
+        registry->points != NULL ? newest_forward(registry, member->set) : NULL;
+
+    if (release == NULL || registry_wanted_state(member) == UNIT_STATE_LAUNCHED)
+        return 0;
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
+        const struct point_unit *entry = entry_of(registry, point, member);
+
+        if (point->set == member->set && has_taken_back(point, release) &&
+            (entry == NULL || entry->hash[0] == '\0'))
+            return err_set(err, -EBUSY,
+                           "it came with a release that was rolled back with its data, and may migrate that "
+                           "data again: apply the application's files, or run fleetctl destroy %s",
+                           member->name);
+    }
+    return 0;
 }
 
 bool point_is_way_out(const struct registry *registry, const struct registry_point *point)

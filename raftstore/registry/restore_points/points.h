@@ -128,6 +128,9 @@ const struct registry_point *registry_crossed_point(const struct registry *regis
 /* The point to which a user has last returned the unit's application, while a unit still has its earlier
  * file from that; NULL: there is none. */
 const struct registry_point *registry_undone_point(const struct registry *registry, const char *unit);
+/* -EBUSY: a return has unloaded the unit, because it came after the restore point, and no release has
+ * followed. Its program may migrate the data again, beside the old ones. */
+int point_check_start(const struct registry *registry, const struct registry_unit *unit, struct err *err);
 /* Whether its release has failed, and a unit has not been healthy since. */
 bool point_is_way_out(const struct registry *registry, const struct registry_point *point);
 

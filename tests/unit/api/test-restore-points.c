@@ -297,6 +297,35 @@ static void an_ended_point_says_why(void **state)
     assert_has(world, "has ended (it is seven days old); to bring back a backup: fleetctl restore wiki/");
 }
 
+static unsigned start(struct world *world, const char *name)
+{
+    return post(world, V1 "/units",
+                json_pack("{s:[{s:s, s:s}]}", "units", "name", name, "desiredState", "launched"), NULL);
+}
+
+static void only_a_release_starts_what_a_return_has_unloaded(void **state)
+{
+    for (enum point_phase phase = POINT_TRYING; phase <= POINT_KEPT; phase++) {
+        struct world *world;
+
+        setup((void **)&world);
+        apply(world, "{}", NULL, WEB, WIKI(2), "new.service", RUNS(2), NULL);
+        reach(world, phase, "");
+        assert_int_equal(undo(world, WITH_STATE, NULL), 200);
+        reach(world, POINT_ENDED, "");
+        assert_int_equal(start(world, "new.service"), 409);
+        assert_has(world, "may migrate that data again");
+        assert_int_equal(start(world, MIGRATE), 200);
+
+        apply(world, "{}", NULL, WEB, WIKI(3), "new.service", RUNS(2), NULL);
+        reach(world, POINT_KEPT, "");
+        post(world, V1 "/units", json_pack("{s:[{s:s, s:b}]}", "units", "name", "new.service", "stop", 1),
+             NULL);
+        assert_int_equal(start(world, "new.service"), 200);
+        world_teardown((void **)&world);
+    }
+}
+
 #define TEST_WIKI(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -306,6 +335,7 @@ int main(void)
         TEST_WIKI(a_point_is_listed_with_its_parts),
         TEST_WIKI(a_reader_waits_for_a_change),
         cmocka_unit_test(a_rollback_discards_writes_only_by_request),
+        cmocka_unit_test(only_a_release_starts_what_a_return_has_unloaded),
         TEST_WIKI(a_late_abort_discards_nothing),
         TEST_WIKI(a_repeated_request_returns_only_once),
         TEST_WIKI(an_ended_point_says_why),
