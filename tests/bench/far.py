@@ -80,7 +80,8 @@ def near_upload_s(build: Path, image: bytes) -> float:
         cluster = Cluster(lab, {"api_listen": f"0.0.0.0:{API_PORT}"}, hosts=[server])
         cluster.start()
         client.install(build / "fleetctl/fleetctl", "/usr/bin/fleetctl")
-        client.write("/root/laptop.pem", cluster.ctl(server, "client-cert", "laptop", "--role=operator", "--file=-").stdout, 0o600)
+        certificate = cluster.ctl(server, "client-cert", "laptop", "--role=operator", "--file=-").stdout
+        client.write("/root/laptop.pem", certificate, 0o600)
         client.write("/root/app/app.service", "[Service]\nExecStart=ls %Y/image.tar\n")
         write_bytes(client, "/root/app/image.tar", image)
         client.run(["sync", "/root/app/image.tar"], timeout=600)

@@ -60,7 +60,7 @@ def test_bundles_hide_no_failed_rollout(b: Bench) -> None:
     history = [rollout(WEB, 4, "done"), rollout(WEB, 5, "failed", **why), rollout(WEB, 6, "done", hash="hash4")]
     for end in (rollout(WEB, 5, "paused", **why), history[1], history[2]):
         said = []
-        for options in ([], [TUNNEL]):
+        for options in ((), (TUNNEL,)):
             b.fake.reset()
             applies(b, WEB, 5)
             has_journal(b, "web@1.service", "no such file")

@@ -59,7 +59,7 @@ def tried(status: int, *digests: str) -> Json:
 
 
 def in_vain(number: int, digest: str = NEW) -> Json:
-    return release(number, "rolled-back", digest, restorePoint={"outcome": "aborted", "stopped": 1, "reason": "a process uses it"})
+    return release(number, "rolled-back", digest, restorePoint={"outcome": "aborted", "stopped": 1, "reason": "it is in use"})
 
 
 PLAN = f'plan({{mode: "update", minAge: "2d", now: {NOW}}} + .settings)'

@@ -124,7 +124,8 @@ def test_only_a_bridge_of_fleet_lets_data_return_by_itself(cluster: Cluster) -> 
     [host] = cluster.hosts
     registry_of(cluster)
     podman(host, "network", "create", "shared")
-    for name, lines, leak in (("own", [], ""), ("taken", ["NetworkName=shared"], "is in the network of taken.network"),
+    for name, lines, leak in (("own", ["Driver=bridge"], ""),
+                              ("taken", ["NetworkName=shared"], "is in the network of taken.network"),
                               ("lan", ["Driver=macvlan", "Options=parent=eth0", "Subnet=192.0.2.0/24"],
                                "is in the network of lan.network"),
                               ("joined", ["NetworkName=front"], "shares the network front with proxy.service")):

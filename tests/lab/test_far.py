@@ -106,5 +106,5 @@ def test_bundles_change_no_output_with_any_version(lab: Lab) -> None:
     compare_with_local(second, key, second, has_bundles=False, program="/root/old-fleetctl")
 
     first.systemctl("stop", "fleetd")
-    said = cluster.ctl(second, f"--endpoint=https://{second.ip}:{API_PORT}", f"--cert-file={key}", "status", check=False).stdout
-    assert "no leader" in said and "Machines: 2" in said, said
+    text = cluster.ctl(second, f"--endpoint=https://{second.ip}:{API_PORT}", f"--cert-file={key}", "status", check=False).stdout
+    assert "no leader" in text and "Machines: 2" in text, text

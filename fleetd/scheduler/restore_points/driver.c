@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/restore_points/preparation.h"
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "raftstore/registry/machine_names.h"
+#include "raftstore/registry/restore_points/failures.h"
 
 #define ATTEMPTS_MAX    3u
 #define RETRY_MAX_MS    30000u

@@ -47,3 +47,8 @@ const struct registry_unit *point_failed_unit(const struct registry *registry,
     }
     return point_failed_job(registry, point) ?: failed;
 }
+
+bool point_is_way_out(const struct registry *registry, const struct registry_point *point)
+{
+    return point->outcome == POINT_FAILED && point_failed_unit(registry, point) != NULL;
+}

@@ -13,3 +13,5 @@ const struct registry_unit *point_failed_job(const struct registry *registry,
 /* That job, or else a unit whose revision from the release or a later one has failed; NULL: there is none. */
 const struct registry_unit *point_failed_unit(const struct registry *registry,
                                               const struct registry_point *point);
+/* Whether its release has failed, and a unit has not been healthy since. */
+bool point_is_way_out(const struct registry *registry, const struct registry_point *point);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/store.h"
 #include "raftstore/registry/state.h"
 

@@ -12,7 +12,6 @@
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/releases/releases.h"
 #include "raftstore/registry/replicas.h"
-#include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/store.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
@@ -348,11 +347,6 @@ int point_check_start(const struct registry *registry, const struct registry_uni
                            member->name);
     }
     return 0;
-}
-
-bool point_is_way_out(const struct registry *registry, const struct registry_point *point)
-{
-    return point->outcome == POINT_FAILED && point_failed_unit(registry, point) != NULL;
 }
 
 /* ---- changes ---- */

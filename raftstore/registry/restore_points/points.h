@@ -131,8 +131,6 @@ const struct registry_point *registry_undone_point(const struct registry *regist
 /* -EBUSY: a return has unloaded the unit, because it came after the restore point, and no release has
  * followed. Its program may migrate the data again, beside the old ones. */
 int point_check_start(const struct registry *registry, const struct registry_unit *unit, struct err *err);
-/* Whether its release has failed, and a unit has not been healthy since. */
-bool point_is_way_out(const struct registry *registry, const struct registry_point *point);
 
 /* NULL: the part is deleted, or no unit has its home there any more. */
 const struct registry_move *point_part(const struct registry *registry, const struct registry_point *point,

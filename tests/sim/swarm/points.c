@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/restore_points/failures.h"
 #include "tests/sim/sim-pages.h"
 #include "tests/sim/sim-swarm.h"
 
