@@ -104,33 +104,36 @@ static json_t *urls_json(const struct api_request *request, const char *id)
     return urls;
 }
 
-/* Names the first URL that does not work, and says why; NULL: all work. The caller owns the text. */
-static char *url_fault(const json_t *urls)
+/* Each change of any application's routes makes all URLs pending for a moment, and breaks none. */
+static void judge_urls(const json_t *urls, struct application_summary *ret)
 {
     for (size_t i = 0; i < json_array_size(urls); i++) {
         const json_t *url = json_array_get(urls, i);
         const char *reason = json_string_value(json_object_get(url, "reason"));
+        const bool is_pending = streq(json_string_value(json_object_get(url, "state")) ?: "", "pending");
 
         if (reason != NULL)
-            return xasprintf("%s: %s", json_string_value(json_object_get(url, "url")), reason);
+            worsen(ret, is_pending ? APPLICATION_CHANGING : APPLICATION_DEGRADED,
+                   json_string_value(json_object_get(url, "url")), reason);
     }
-    return NULL;
 }
 
 json_t *application_summary_json(const struct api_request *request, const char *id, const char *directory,
                                  const struct application_summary *summary)
 {
     json_t *json = json_object(), *urls = request->stale ? json_array() : urls_json(request, id);
-    _cleanup_(freep) char *fault = summary->state == APPLICATION_RUNNING ? url_fault(urls) : NULL,
-                          *marks = registry_application_marks(api_registry(request), id);
+    _cleanup_(freep) char *marks = registry_application_marks(api_registry(request), id);
+    _cleanup_(application_summary_done) struct application_summary with_urls = {.state = summary->state};
 
+    if (summary->state == APPLICATION_RUNNING)
+        judge_urls(urls, &with_urls);
     http_json_set_text_or_empty(json, "name", application_name(directory));
     http_json_set_text(json, "id", id);
     http_json_set_text(json, "directory", directory);
     http_json_set_text(json, "repository", marks);
     http_json_set_text(json, "addOn", summary->addon);
-    http_json_set_text(json, "state", words[fault != NULL ? APPLICATION_DEGRADED : summary->state]);
-    http_json_set_text_or_empty(json, "reason", fault ?: summary->reason ?: "");
+    http_json_set_text(json, "state", words[with_urls.state]);
+    http_json_set_text_or_empty(json, "reason", with_urls.reason ?: summary->reason ?: "");
     http_json_set_count(json, "unitCount", registry_index_count(api_registry(request), INDEX_SET, id));
     http_json_set_count(json, "wanted", summary->wanted);
     http_json_set_count(json, "active", summary->active);

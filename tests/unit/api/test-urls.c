@@ -13,9 +13,11 @@
 #define SERVICE(name, value) "," OPTION("Service", name, value)
 #define FLEET(name, value)   "," OPTION("X-Fleet", name, value)
 #define PUBLISH(url)         FLEET("Announce", "admin:81 http:80 dns:53/udp") FLEET("Publish", url)
-#define UNIT(name, options)                                                                     \
-    "{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
-        "Service", "ExecStart", "/bin/work") options "]}"
+#define UNIT_WITH(name, members, options)                                                                    \
+    "{\"name\":\"" name "\"," members                                                                        \
+    "\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION("Service", "ExecStart", "/bin/work") \
+        options "]}"
+#define UNIT(name, options) UNIT_WITH(name, "", options)
 
 static const struct access_caller root = {.kind = ACCESS_LOCAL, .role = PKI_ROLE_ADMIN};
 
@@ -300,6 +302,24 @@ static void test_a_name_has_one_service(void **state)
     assert_table(world, "https a.test / api 10.96.0.1 80\n");
 }
 
+static void end_rollout(struct world *world, const char *unit)
+{
+    Fleet__RolloutChange change = FLEET__ROLLOUT_CHANGE__INIT, *changes[] = {&change};
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.unit = (char *)unit;
+    change.instances = &change.unit;
+    change.n_instances = body.n_changes = 1;
+    change.revision = registry_newest_revision(registry_unit(world->registry, unit))->number;
+    change.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE;
+    change.healthy = true;
+    body.changes = changes;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    world_apply(world, &command);
+}
+
 static void assert_url(struct world *world, const char *text)
 {
     expect(world, 200, (struct ask){"GET", .path = V1 "/urls/web.service"});
@@ -310,7 +330,10 @@ static void test_a_url_is_active_only_if_it_is_served(void **state)
 {
     struct world *world = *state;
 
-    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test")));
+    expect(world, 200,
+           (struct ask){"POST", V1 "/units",
+                        .body = "{\"folders\":[\"/shop\"],\"origins\":[\"a\"],\"units\":[" UNIT_WITH(
+                            "web.service", "\"folder\":0,", PUBLISH("https://a.test")) "]}"});
     assert_table(world, "https a.test / web 10.96.0.2 80\n");
     apply(world, 200,
           "{\"name\":\"config.service\",\"desiredState\":\"launched\",\"options\":[" OPTION(
@@ -332,6 +355,11 @@ static void test_a_url_is_active_only_if_it_is_served(void **state)
     assert_url(world, "\"state\":\"active\"");
     store_table(world, ROUTE_TABLE_WRITER, "https a.test / web 10.96.0.2 81\n");
     assert_url(world, "the route table is being updated");
+    end_rollout(world, "web.service");
+    fake_scheduler_status(&world->scheduler, "web.service", OUTCOME_ACTIVE, ID_A, "");
+    expect(world, 200, (struct ask){"GET", .path = V1 "/applications"});
+    assert_has(world, "\"reason\":\"https://a.test: the route table is being updated\"");
+    assert_has(world, "\"state\":\"changing\"");
 }
 
 static void set_outer_address(struct world *world, const char *id, const char *address)
@@ -385,24 +413,6 @@ static int setup_proxy(void **state)
     fake_scheduler_report(&world->scheduler, "web.service", ID_A, "active", true);
     fake_scheduler_report(&world->scheduler, "api.service", ID_A, "active", true);
     return r;
-}
-
-static void end_rollout(struct world *world, const char *unit)
-{
-    Fleet__RolloutChange change = FLEET__ROLLOUT_CHANGE__INIT, *changes[] = {&change};
-    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-
-    change.unit = (char *)unit;
-    change.instances = &change.unit;
-    change.n_instances = body.n_changes = 1;
-    change.revision = registry_newest_revision(registry_unit(world->registry, unit))->number;
-    change.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE;
-    change.healthy = true;
-    body.changes = changes;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
-    command.change_rollouts = &body;
-    world_apply(world, &command);
 }
 
 /* The proxy responds with 'status'. */
