@@ -62,12 +62,12 @@ const struct verb verbs[] = {
      "to it. "
      "Exits with 1 if a check is unfit.",
      0, 1, NULL, "output", .run = verb_check_host},
-    {"clean", VERBS_DATA, "UNIT...", "Delete the state directories of stopped units",
-     "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
-     "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit. "
+    {"clean", VERBS_DATA, "UNIT...", "Delete old copies of data, or the data of stopped units",
      "--what=moved deletes only the old copies that a move, a failover, a restore or a mirror has left, and "
-     "restore points. --what=failed deletes only the data of failed releases. Both also take an application. "
-     "--what=state also deletes the mirror's copy, and needs --force if another application needs the data.",
+     "restore points. --what=failed deletes only the data of failed releases. Both also take an application, "
+     "which may be running. --what=state deletes the data of a stopped or destroyed unit, and its mirror's "
+     "copy. The unit is then "
+     "no longer bound to its machine. It needs --force if another application needs the data.",
      1, ANY, "No units given", "what force:clean dry-run full", .run = verb_clean,
      .examples = {"clean --what=moved --dry-run db", "clean --what=moved db"}},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
