@@ -363,7 +363,7 @@ components:
         reason: {type: string, description: "Of the rollout that has decided the verdict."}
         restorePoint: {$ref: RestorePoint, description: "From before this release, while GET /restore-points has it."}
         undoneBy: {$ref: Count, description: "The rollback of the application that has undone the release."}
-        returnsTo: {$ref: Count, description: "Of such a rollback: it has returned to the state after this release."}
+        returnsTo: {$ref: Count, description: "Of such a rollback: it has returned to the state after this release. The undo of one release names none that was rolled back automatically."}
         undoes: {$ref: Count, description: "Of such a rollback, unless its request has named a release."}
         units:
           type: array

@@ -156,6 +156,12 @@ static void print_heading(const struct undo *undo, struct ctl *ctl)
     else
         print_line("%s: %s to %s%s", undo->arg, undo->is_sent ? "returning" : "would return", release,
                    with_data);
+    if (undoes_one &&
+        ctl_api_number(undo->response, "returnsTo") + 1 < ctl_api_number(undo->response, "undoes")) {
+        _cleanup_(freep) char *earlier = describe(undo, ctl, "returnsTo");
+
+        print_line("  back to %s, because those in between were rolled back", earlier);
+    }
     if (!undoes_one && undo_has_point(undo))
         print_line("  releases %" JSON_INTEGER_FORMAT " to %" JSON_INTEGER_FORMAT " are undone",
                    ctl_api_number(undo->response, "returnsTo") + 1, ctl_api_number(undo->response, "newest"));

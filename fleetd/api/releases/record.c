@@ -132,6 +132,7 @@ static void set_verdict(json_t *json, const struct api_request *request,
 
 static json_t *release_json(const struct api_request *request, const struct registry_release *release)
 {
+    const struct release_list *list;
     static const char *const kinds[RELEASE_KIND_COUNT] = {
         [RELEASE_APPLY] = "apply",
         [RELEASE_IMAGE] = "release",
@@ -144,7 +145,8 @@ static json_t *release_json(const struct api_request *request, const struct regi
     char id[REGISTRY_SET_KEY_SIZE];
 
     registry_set_key(release->set, id);
-    undo = release_undone_by(registry_releases(api_registry(request), id), release);
+    list = registry_releases(api_registry(request), id);
+    undo = release_undone_by(list, release);
     http_json_set_text_or_empty(json, "application", id);
     http_json_set_text_or_empty(json, "applicationName", name);
     http_json_set_count(json, "number", release->number);
@@ -160,7 +162,9 @@ static json_t *release_json(const struct api_request *request, const struct regi
     if (undo != NULL)
         http_json_set_count(json, "undoneBy", undo->number);
     if (release->kind == RELEASE_UNDO)
-        http_json_set_count(json, "returnsTo", release->returns_to);
+        http_json_set_count(
+            json, "returnsTo",
+            release_restored_by(api_registry(request), list, release->undoes, release->returns_to));
     http_json_set_nonzero(json, "undoes", release->undoes);
     api_point_describe_release(json, request, release);
     json_object_set_new(json, "units", units_json(request, release));

@@ -130,13 +130,15 @@ static json_t *unit_json(const struct undo_unit *unit)
     return json;
 }
 
-static json_t *describe(const struct api_request *request, const struct undo *undo)
+static json_t *describe(const struct api_request *request, const struct release_list *list,
+                        const struct undo *undo)
 {
     json_t *json = json_pack("{s:s, s:[], s:[], s:[]}", "result", "rolled-back", "units", "left", "warnings");
 
     http_json_set_count(json, "newest", undo->newest);
     http_json_set_nonzero(json, "undoes", undo->undoes);
-    http_json_set_count(json, "returnsTo", undo->returns_to);
+    http_json_set_count(json, "returnsTo",
+                        release_restored_by(api_registry(request), list, undo->undoes, undo->returns_to));
     for (const struct undo_unit *unit = undo->units; unit < undo->units + undo->count; unit++) {
         if (!api_sees(request, unit->name))
             continue;
@@ -171,7 +173,7 @@ static int answer_no_change(struct api_request *request, const struct release_li
                             const struct undo *undo)
 {
     _cleanup_(freep) char *reason = explain_no_change(list, undo);
-    json_t *json = describe(request, undo);
+    json_t *json = describe(request, list, undo);
 
     http_json_set_text(json, "result", undo_count(undo, UNDO_ROLLED_BACK) > 0 ? "already-back" : "nothing");
     http_json_set_text(json, "reason", reason);
@@ -215,7 +217,7 @@ static int answer_repeated(struct api_request *request, struct err *err)
     json = list != NULL ? api_return_recall(request, list, &back, release) : NULL;
     if (json == NULL && release != NULL) {
         undo_recall(api_registry(request), list, release, &undo);
-        json = describe(request, &undo);
+        json = describe(request, list, &undo);
         http_json_set_count(json, "releaseNumber", release->number);
     }
     if (json != NULL)
@@ -317,7 +319,7 @@ static int propose(struct api_request *request, const struct release_list *list,
     if (r < 0)
         return r;
     warn_of_waiting(request, names, &warnings);
-    wish->response = describe(request, undo);
+    wish->response = describe(request, list, undo);
     json_object_set_new(wish->response, "warnings", http_json_texts(&warnings));
     wish->note.kind = FLEET__RELEASE_KIND__RELEASE_KIND_UNDO;
     wish->note.returns_to = undo->returns_to;

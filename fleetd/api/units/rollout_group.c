@@ -4,6 +4,7 @@
 #include "fleetd/api/units/rollout_group.h"
 
 #include "base/cleanup.h"
+#include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -81,17 +82,6 @@ json_t *rollout_group_to_resume(const struct registry *registry, const json_t *n
     return result;
 }
 
-bool rollout_group_took_along(const struct registry_unit *unit, const struct registry_revision *revision)
-{
-    const char *name = revision->failed.count > 0 ? revision->failed.items[revision->failed.count - 1] : NULL;
-    _cleanup_(freep) char *template = NULL;
-
-    if (name == NULL || unit_name_check_stored(name, NULL) < 0) /* A global unit lists machines. */
-        return false;
-    template = unit_name_template(name);
-    return !streq(name, unit->name) && !streq(template ?: "", unit->name);
-}
-
 /* The unit's newest revision, if a rollback of this kind has made it; or NULL. 'unit' may be NULL. */
 static const struct registry_revision *find_rollback(const struct registry_unit *unit, bool with_another)
 {
@@ -100,7 +90,7 @@ static const struct registry_revision *find_rollback(const struct registry_unit 
 
     if (newest == NULL || !newest->back)
         return NULL;
-    return rollout_group_took_along(unit, newest - 1) == with_another ? newest : NULL;
+    return release_took_along(unit, newest - 1) == with_another ? newest : NULL;
 }
 
 bool rollout_group_is_back(const struct registry *registry, const char *name, uint64_t to,

@@ -16,10 +16,6 @@ void rollout_group_find(const struct registry *registry, const struct registry_u
  * resumed with its group already. The caller owns the array. */
 json_t *rollout_group_to_resume(const struct registry *registry, const json_t *names);
 
-/* Whether the revision was rolled back only because it had waited for another unit, or has its image. Its
- * list 'failed' then names that unit, instead of its own instances. */
-bool rollout_group_took_along(const struct registry_unit *unit, const struct registry_revision *revision);
-
 /* Whether the rollback of another unit has already done what the rollback of 'names' asks for this one. Not
  * if 'names' includes that other unit: then both go further back. 'to': a revision, or 0. */
 bool rollout_group_is_back(const struct registry *registry, const char *name, uint64_t to,

@@ -30,6 +30,7 @@
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/releases/advice.h"
+#include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -79,7 +80,7 @@ static json_t *failed_json(const struct api_request *request, const struct regis
     const struct strlist *failed = &revision->failed;
     json_t *list = json_array();
 
-    if (rollout_group_took_along(unit, revision))
+    if (release_took_along(unit, revision))
         return list;
     for (size_t i = 0; i < failed->count; i++) {
         const bool is_unit = unit_name_check(failed->items[i], NULL) == 0;
@@ -106,7 +107,7 @@ static json_t *revision_json(const struct api_request *request, const struct reg
     http_json_set_text_or_empty(json, "state", state_word(revision));
     http_json_set_text_or_empty(json, "reason", revision->reason);
     json_object_set_new(json, "failed", failed_json(request, unit, revision));
-    http_json_set_if_true(json, "takenAlong", rollout_group_took_along(unit, revision));
+    http_json_set_if_true(json, "takenAlong", release_took_along(unit, revision));
     http_json_set_if_true(json, "automatic", revision_is_automatic_rollback(revision));
     json_object_set_new(json, "healthy", json_boolean(revision->healthy));
     http_json_set_text_or_empty(json, "user", revision->user);
@@ -589,7 +590,7 @@ static int complete_rollback(struct api_request *request, const struct wish *wis
         } else if (fill_change(request, &along, group->names.items[i], change, &why) < 0) {
             rollback_group_leave(group, i, why.text);
         } else {
-            change->failed = &body->changes[0]->unit; /* For rollout_group_took_along(). */
+            change->failed = &body->changes[0]->unit; /* For release_took_along(). */
             change->n_failed = 1;
             i++;
         }

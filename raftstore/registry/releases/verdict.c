@@ -2,6 +2,7 @@
 #include <config.h>
 
 #include "raftstore/registry/releases/verdict.h"
+#include "units/name.h"
 
 #include "base/cleanup.h"
 #include "raftstore/registry/successors.h"
@@ -23,6 +24,17 @@ bool release_was_rolled_back(const struct registry_unit *unit, const struct regi
 
     return last != registry_newest_revision(unit) && last[1].number == last->number + 1 &&
            revision_is_automatic_rollback(&last[1]);
+}
+
+bool release_took_along(const struct registry_unit *unit, const struct registry_revision *revision)
+{
+    const char *name = revision->failed.count > 0 ? revision->failed.items[revision->failed.count - 1] : NULL;
+    _cleanup_(freep) char *template = NULL;
+
+    if (name == NULL || unit_name_check_stored(name, NULL) < 0) /* A global unit lists machines. */
+        return false;
+    template = unit_name_template(name);
+    return !streq(name, unit->name) && !streq(template ?: "", unit->name);
 }
 
 static enum release_verdict judge_rollout(const struct registry_release *release,
@@ -58,6 +70,15 @@ static const struct registry_unit *find_keeper(const struct registry *registry,
     return revision != NULL && revision->release_id == release->id ? successor : NULL;
 }
 
+static bool was_taken_along(const struct registry *registry, const struct registry_release *release,
+                            const struct release_unit *entry)
+{
+    const struct registry_unit *unit = find_keeper(registry, release, entry);
+
+    return unit != NULL &&
+           release_took_along(unit, revision_last_alike(unit, registry_revision(unit, entry->revision)));
+}
+
 static struct release_outcome judge_unit(const struct registry *registry,
                                          const struct registry_release *release,
                                          const struct release_unit *entry)
@@ -86,14 +107,16 @@ struct release_outcome release_judge(const struct registry *registry, const stru
 {
     const struct release_outcome unknown = {VERDICT_UNKNOWN, NULL, ""};
     struct release_outcome worst = unknown;
-    bool is_complete = true;
+    bool is_complete = true, is_bystander = false;
 
     NAME_MAP_FOREACH (struct release_unit, entry, &release->units) {
         const struct release_outcome outcome = judge_unit(registry, release, entry);
 
         is_complete = is_complete && outcome.verdict != VERDICT_UNKNOWN;
-        if (outcome.verdict > worst.verdict)
+        if (outcome.verdict > worst.verdict || (outcome.verdict == worst.verdict && is_bystander)) {
             worst = outcome;
+            is_bystander = was_taken_along(registry, release, entry);
+        }
     }
     /* The forgotten revision may be the one that has failed. */
     return worst.verdict == VERDICT_DONE && !is_complete ? unknown : worst;
@@ -106,6 +129,17 @@ const struct registry_release *release_in_effect(const struct release_list *list
     while (release != NULL && release->kind == RELEASE_UNDO)
         release = release_list_find(list, release->returns_to);
     return release;
+}
+
+unsigned release_restored_by(const struct registry *registry, const struct release_list *list,
+                             unsigned undoes, unsigned returns_to)
+{
+    const struct registry_release *release;
+
+    while (undoes != 0 && (release = release_list_find(list, returns_to)) != NULL && release > list->items &&
+           release_judge(registry, release).verdict == VERDICT_ROLLED_BACK)
+        returns_to--;
+    return returns_to;
 }
 
 const struct registry_release *release_undone_by(const struct release_list *list,

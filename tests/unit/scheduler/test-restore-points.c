@@ -7,6 +7,8 @@
 
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/restore_points/progress.h"
+#include "raftstore/registry/applications.h"
+#include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/points.h"
 #include "tests/unit/scheduler/mirror-world.h"
@@ -462,6 +464,24 @@ static void a_point_stays_while_an_unchanged_job_has_failed(void **state)
     assert_true(point_is_way_out(w->registry, point()));
 }
 
+static void the_record_names_the_culprit_and_the_release_that_runs(void **state)
+{
+    const struct release_list *list;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    begin_shop();
+    release(DB, MANUAL WATCH "[Service]\nNice=1\n", SITE, SITE_AT(2), NULL);
+    web_fails();
+    pass(UPDATE_MS);
+    release(SITE, SITE_AT(3), NULL);
+    pass(UPDATE_MS);
+    registry_application_of(w->registry, SITE, id);
+    list = registry_releases(w->registry, id);
+    assert_string_equal(release_judge(w->registry, release_list_find(list, 2)).unit, SITE);
+    assert_int_equal(release_restored_by(w->registry, list, 3, 2), 1);
+    assert_int_equal(release_restored_by(w->registry, list, 0, 2), 2);
+}
+
 /* ---- problems ---- */
 
 /* Each letter is a release: "g" is good, "f" fails and returns, and a user returns from "u". */
@@ -570,6 +590,7 @@ int main(void)
         TEST(a_return_unloads_what_its_release_has_started),
         TEST(a_return_prepares_no_unit_that_it_unloads),
         TEST(a_point_stays_while_an_unchanged_job_has_failed),
+        TEST(the_record_names_the_culprit_and_the_release_that_runs),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
