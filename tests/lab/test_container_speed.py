@@ -9,8 +9,9 @@ import re
 import statistics
 from collections.abc import Callable
 
+from compose_project import Project
 from containers import Image, give_podman, inside, podman, write_quadlet
-from fleet import Cluster
+from fleet import Cluster, install_names
 from lab import Host
 from testing import lab_test
 
@@ -102,3 +103,23 @@ def test_podman_describes_an_unchanged_image_once(cluster: Cluster) -> None:
     assert inspections_for(new) == 0
     podman(host, "rmi", "--force", tag)
     inspections_for(new)  # The same record may return, but the digest must be pulled again.
+
+
+@lab_test(tier="long", hosts=1, deadline_s=180)
+def test_a_running_neighbour_needs_no_check_of_its_volumes(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    install_names(host, cluster.build)
+    service = {"image": give_podman(cluster).push("base:1", Image("base")), "expose": [8080], "x-fleet": {"UpdateWatchSec": "1s"}}
+    project = Project(cluster, "shop", {"db": service | {"volumes": ["data:/data"]}, "web": service}, volumes={"data": {}})
+    project.write("compose.yaml", json.dumps(project.file))
+    project.run("fleetctl set service_network=10.96.0.0/16 && fleetctl apply /root/shop/compose.yaml")
+
+    def checks() -> int:
+        return len(re.findall(r"Starting .* shop-db.service: checking", host.journal(lines=10000)))
+
+    before = checks()
+    for verb in ("stop", "start", "restart"):
+        cluster.ctl(host, verb, "shop-web")
+    assert checks() == before
+    cluster.ctl(host, "restart", "shop-db")
+    assert checks() > before
