@@ -76,8 +76,7 @@ class Updates:
                  f"/dev/urandom | split -b {(SIZE_MB << 20) // FILES + 1} - files/$part/ || exit; done; sync -f .", kind)
         with site.visited(0.1):
             try:
-                # The web server starts after its database's watch, so there are two.
-                results = [self.measure(site, f"an update on {kind}", site.apply, 2, 2 * site.WATCH_S),
+                results = [self.measure(site, f"an update on {kind}", site.apply, 2, site.WATCH_S),
                            self.measure(site, f"a failed update on {kind}, from the crash on",
                                         lambda: site.apply(flaw="crash", status=1), 2, after="crashes"),
                            self.measure(site, f"rollback --with-state on {kind}",

@@ -34,6 +34,7 @@ from testing import NotHere  # type: ignore[import]  # noqa: E402
 
 ROWS = ("container", "archive", "podman", "docker", "watch", "release", "daily")
 START_RATIO = 1.2
+TAG_START_RATIO = 1.3  # One more run of Podman asks the registry.
 RELEASE_RATIO = 1.2
 WATCH_S = 10
 DAILY_EXTRA_S = {1: 1.5, 3: 2.4}  # Beyond the floor, by the number of web servers.
@@ -56,7 +57,7 @@ def container(cluster: Cluster, tag: str, digest: str) -> bool:
             "cp /root/floor.container /etc/containers/systemd/floor{0}.container; systemctl daemon-reload; "
             "systemctl start floor{0}", "systemctl stop floor{0}; rm /etc/containers/systemd/floor{0}.container",
             "cp /root/web.container /root/new{0}.container; fleetctl start /root/new{0}.container", "fleetctl destroy new{0}"))
-    return bool(max(ratios) <= START_RATIO)
+    return bool(ratios[0] <= TAG_START_RATIO and max(ratios[1:]) <= START_RATIO)
 
 
 def archive(cluster: Cluster, tag: str, size_mb: int) -> bool:
@@ -182,8 +183,8 @@ def daily(lab: Lab) -> bool:
 
     def release_page(page: str) -> float:
         project.write("page", page)
-        took_s: float = timed(laptop, "cd /root/shop; FLEETCTL_BUILDER=podman fleetctl apply compose.yaml 2>/root/said "
-                                      "|| { cat /root/said; false; }")
+        took_s: float = timed(laptop, "cd /root/shop; FLEETCTL_BUILDER=podman fleetctl apply --prune compose.yaml "
+                                      "2>/root/said || { cat /root/said; false; }")
         assert laptop.run(["curl", "-sf", "-HHost:shop.test", cluster.hosts[1].ip]).stdout == page
         return took_s
 
