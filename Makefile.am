@@ -6,7 +6,7 @@ ACLOCAL_AMFLAGS = -I m4
 AM_CPPFLAGS = -I$(top_srcdir) -I$(top_builddir) -DSOURCE_DIR='"$(top_srcdir)"' \
 	$(SYSTEMD_CFLAGS) $(UV_CFLAGS) $(MNL_CFLAGS) $(RAFT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(MICROHTTPD_CFLAGS) $(CURL_CFLAGS) $(YAML_CFLAGS) \
 	$(JANSSON_CFLAGS) $(INIH_CFLAGS) $(GNUTLS_CFLAGS) $(NETTLE_CFLAGS) $(ZSTD_CFLAGS)
-AM_CFLAGS = -std=gnu11 $(WARN_CFLAGS) $(CMOCKA_CFLAGS)
+AM_CFLAGS = $(STD_CFLAGS) $(WARN_CFLAGS) $(CMOCKA_CFLAGS)
 
 # fleetd's, from the top of the architecture to its bottom; and what they need of the system.
 FLEET_LIBS = \

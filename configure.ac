@@ -51,6 +51,19 @@ AC_PATH_PROG([PROTOC_C], [protoc-c])
 AS_IF([test -z "$PROTOC_C"], [AC_MSG_ERROR([protoc-c is missing: install protobuf-c-compiler])])
 AC_PATH_PROG([PYTHON3], [python3], [python3])
 
+# fleet is C23, for GCC 16. The packages for Debian 12 are built with that release's compiler, which knows it as "gnu2x".
+# Since GCC 15, "{0}" clears only the first member of a union, and no padding, unless a flag asks for that.
+AC_MSG_CHECKING([for the options of C23])
+saved_CFLAGS=$CFLAGS
+for STD_CFLAGS in "-std=gnu23 -fzero-init-padding-bits=all" -std=gnu23 -std=gnu2x ""; do
+    CFLAGS="$saved_CFLAGS $STD_CFLAGS"
+    AC_COMPILE_IFELSE([AC_LANG_PROGRAM([], [])], [break])
+done
+CFLAGS=$saved_CFLAGS
+AC_MSG_RESULT([${STD_CFLAGS:-none}])
+AS_IF([test -z "$STD_CFLAGS"], [AC_MSG_ERROR([$CC does not know C23: install GCC 16])])
+AC_SUBST([STD_CFLAGS])
+
 # Assertions are for our own bugs and always on (CONTRIBUTING.md).
 WARN_CFLAGS="-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wformat=2 -Wvla -Wno-unused-parameter"
 AS_IF([test "$enable_werror" = yes], [WARN_CFLAGS="$WARN_CFLAGS -Werror"])

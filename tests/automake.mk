@@ -176,7 +176,7 @@ lab: all
 	$(MAKE) $(AM_MAKEFLAGS) tests/lab/harness/agent-probe tests/lab/lab-faults.so tests/lab/lab-clock.so tests/lab/harness/forger \
 		tests/bench/bench-hosts
 CLEANFILES += tests/lab/lab-faults.so tests/lab/lab-clock.so
-LAB_LIBRARY = $(AM_V_CC)$(MKDIR_P) $(@D) && $(CC) -std=gnu11 -O1 $(WARN_CFLAGS) -D_GNU_SOURCE -shared -fPIC -o $@
+LAB_LIBRARY = $(AM_V_CC)$(MKDIR_P) $(@D) && $(CC) $(STD_CFLAGS) -O1 $(WARN_CFLAGS) -D_GNU_SOURCE -shared -fPIC -o $@
 tests/lab/lab-clock.so: tests/lab/harness/clock.c
 	$(LAB_LIBRARY) $(top_srcdir)/tests/lab/harness/clock.c -ldl
 tests/lab/lab-faults.so: tests/lab/harness/faults.c

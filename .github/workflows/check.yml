@@ -26,6 +26,9 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # clang-tidy checks what has changed since the last release.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: ./tools/setup check
       - run: ./tools/setup-web
       - run: ./tools/check --ci --quick

@@ -58,7 +58,7 @@ IMAGES = {
 
 def compile_probe(address: str, port: int) -> bytes:
     with tempfile.TemporaryDirectory() as directory:
-        subprocess.run(["cc", "-std=gnu11", f'-DTEST_ADDRESS="{address}"', f"-DTEST_PORT={port}", "-static",
+        subprocess.run(["cc", "-std=gnu2x", f'-DTEST_ADDRESS="{address}"', f"-DTEST_PORT={port}", "-static",
                         "-pthread", "-s", "-o", f"{directory}/probe", Path(__file__).with_name("probe.c")],
                        check=True, capture_output=True)
         return Path(directory, "probe").read_bytes()

@@ -838,7 +838,7 @@ static void test_settings_refused(void **state)
 
 static void test_settings(void **state)
 {
-    static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1";
+    static const uint8_t id[REQUEST_ID_SIZE] = "request-no-1";
     static const char body[] =
         "{\"Settings\":{\"failure_limit_burst\":\"3\",\"failure_limit_interval\":90,\"voters\":3}}";
     struct world *world = *state;
@@ -975,7 +975,7 @@ static void test_votes(void **state)
         {"{\"machines\":[\"" ID_A "\",\"" ID_B "\"],\"preference\":\"never\"}", 409,
          "no other machine could vote"},
     };
-    static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1";
+    static const uint8_t id[REQUEST_ID_SIZE] = "request-no-1";
     struct world *world = *state;
     const struct registry_machine *b;
 

@@ -139,8 +139,7 @@ static void test_token_is_revoked(void **state)
 /* The leader was lost before it had answered. The same request creates the same token, once. */
 static void test_repeated_request_makes_the_same_token(void **state)
 {
-    static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1",
-                         other[REQUEST_ID_SIZE] = "request-number-2";
+    static const uint8_t id[REQUEST_ID_SIZE] = "request-no-1", other[REQUEST_ID_SIZE] = "request-no-2";
     struct world *world = *state;
     struct ask again = {.method = "POST", .path = V1 "/join-tokens", .body = "{}", .request_id = id};
     char *token;
@@ -216,7 +215,7 @@ static void add_three(struct world *world)
 
 static void test_machine_is_removed(void **state)
 {
-    static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1";
+    static const uint8_t id[REQUEST_ID_SIZE] = "request-no-1";
     struct world *world = *state;
     struct ask again = {.method = "DELETE", .path = V1 "/machines/" ID_B, .request_id = id};
 
@@ -398,7 +397,7 @@ static void test_no_rotation_while_a_removed_machine_votes(void **state)
 
 static void test_rotation_is_cancelled(void **state)
 {
-    static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1";
+    static const uint8_t id[REQUEST_ID_SIZE] = "request-no-1";
     struct world *world = *state;
     struct ask again = {
         .method = "POST", .path = V1 "/authority", .body = "{\"action\":\"rotate\"}", .request_id = id};

@@ -506,7 +506,7 @@ static void test_everybody_is_believed_during_a_rotation(void **state)
  * certificate. */
 static void test_old_tokens_are_answered_after_a_rotation(void **state)
 {
-    static const uint8_t id[REQUEST_ID_SIZE] = "request-number-1";
+    static const uint8_t id[REQUEST_ID_SIZE] = "request-no-1";
     struct world *world = *state;
     struct join_token old, new;
     struct pki_blob shown[PKI_CHAIN_MAX];
