@@ -62,7 +62,7 @@ const struct verb verbs[] = {
      "to it. "
      "Exits with 1 if a check is unfit.",
      0, 1, NULL, "output", .run = verb_check_host},
-    {"clean", VERBS_DATA, "UNIT...", "Delete old copies of data, or the data of stopped units",
+    {"clean", VERBS_DATA, "UNIT...", "Delete old copies, or the data of stopped units",
      "--what=moved deletes only the old copies that a move, a failover, a restore or a mirror has left, and "
      "restore points. --what=failed deletes only the data of failed releases. Both also take an application, "
      "which may be running. --what=state deletes the data of a stopped or destroyed unit, and its mirror's "
