@@ -351,7 +351,7 @@ static bool is_launcher(uint64_t pid, const char *groups)
     if (!streq(own, groups))
         return false;
     read_proc(pid, "cmdline", '\0', &words);
-    return quadlet_run_flags(&words, &flags) && str_has_suffix(words.items[0], "podman") &&
+    return words.count > 0 && str_has_suffix(words.items[0], "podman") && quadlet_run_flags(&words, &flags) &&
            streq(quadlet_flag_last(&flags, "sdnotify") ?: "", "healthy");
 }
 

@@ -89,7 +89,8 @@ static bool look_at(struct scheduler *scheduler, const struct registry_unit *uni
         (void)err_set(&looks->leak, -EBUSY, "%s %s", unit->name, report->details->leak);
     if (report != NULL && report->details->networks[0] != '\0' && looks->leak.text[0] == '\0')
         find_neighbour(scheduler->registry, unit, host, report->details->networks, &looks->leak);
-    if (!shares_host_network(unit) || !copy_is_ready(report, unit) || !attempt_can_ask(scheduler, host->id))
+    if (report == NULL || !shares_host_network(unit) || !copy_is_ready(report, unit) ||
+        !attempt_can_ask(scheduler, host->id))
         return true;
     look = NAME_MAP_ENSURE(&looks->copies, key, struct port_look);
     memcpy(look->machine_id, host->id, sizeof look->machine_id);

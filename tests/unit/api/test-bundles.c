@@ -153,6 +153,7 @@ static char *read_outcome(struct world *world)
     json_t *item;
     size_t index;
 
+    strbuf_add(&response, "");
     for (unsigned i = 0; (size = read(world->client, buffer, sizeof buffer)) != 0; i++) {
         strbuf_add_bytes(&response, buffer, size > 0 ? (size_t)size : 0);
         turn(world, i);
@@ -306,8 +307,8 @@ static void test_the_first_request_has_no_deadline(void **state)
 static void test_the_end_of_client_or_server_cancels_the_request(void **state)
 {
     for (int client_leaves = 0; client_leaves <= 1; client_leaves++) {
-        _cleanup_(closep) int kept = -1;
         struct world world;
+        int kept;
 
         begin(&world, "", BUNDLE(GET("slow") "," GET("a")));
         wait_until_held(&world);
@@ -318,6 +319,7 @@ static void test_the_end_of_client_or_server_cancels_the_request(void **state)
             turn(&world, i);
         assert_string_equal(world.routed.text, "GET slow;");
         end(&world);
+        closep(&kept);
         assert_int_equal(world.gone_count, 1);
     }
 }

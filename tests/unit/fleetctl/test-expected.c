@@ -73,7 +73,7 @@ static void call(struct world *world, const char *name, bool peeks, bool only_ge
 /* "+ab" expects a and b, and "*a" a lasting one. "ab" calls them, "?a" peeks, and "^a" tries a route. */
 static void take_step(struct world *world, const char *step)
 {
-    const char sign = strchr("+*?^", step[0]) != NULL ? step[0] : ' ';
+    const int sign = strchr("+*?^", step[0]) != NULL ? step[0] : ' ';
 
     if (streq(step, "poll"))
         expected_outdate(&world->expected);
@@ -130,7 +130,7 @@ static void test_round_trips(void **state)
         strlist_add_split(&steps, rows[i][0], ' ');
         for (size_t j = 0; j < steps.count; j++)
             take_step(&world, steps.items[j]);
-        if (!streq(world.sent.text, rows[i][1]))
+        if (!streq(world.sent.text ?: "", rows[i][1]))
             fail_msg("\"%s\" sends \"%s\", not \"%s\"", rows[i][0], world.sent.text, rows[i][1]);
         expected_done(&world.expected);
         strbuf_done(&world.sent);
