@@ -83,12 +83,14 @@ static bool has_run(const struct scheduler *scheduler, const struct registry_uni
             registry_first_previous(unit) != NULL);
 }
 
-/* Whether the host has started the unit. Each launch of a job waits again. */
+/* Whether the host has started the unit. A fleetd that ends before systemd's response has only noted its
+ * request. Each launch of a job waits again. */
 static bool is_started_on(const struct host *host, const struct registry_unit *unit)
 {
     const struct scheduler_report *report = host_report(host, unit->name);
+    const bool runs_by_request = copy_may_run(report) && copy_was_started_for(report, unit->generation);
 
-    return copy_is_launched(report) &&
+    return (copy_is_launched(report) || runs_by_request) &&
            (!unit->requirements->job.run_once || unit->requirements->service.jobs.count == 0 ||
             copy_has_reached(report, unit->runs.launch));
 }

@@ -328,6 +328,26 @@ static void a_new_session_keeps_a_loaded_unit_whose_start_waits(void **state)
     world_done(&w);
 }
 
+/* Its fleetd has ended before systemd's response, and the new leader has not heard of the service yet. */
+static void a_new_session_keeps_a_unit_whose_start_is_only_noted(void **state)
+{
+    struct world w;
+    struct item *item;
+
+    begin(&w);
+    user_submits(&w, "db.service", PLAIN ANNOUNCES, LAUNCHED);
+    comes_up(&w, "db.service");
+    user_submits(&w, APP, PLAIN NEEDS_DB "MachineID=bbbbbbbb\n", LAUNCHED);
+    item = item_of(machine_of(&w, "b"), APP);
+    item->asked = item->wanted;
+    item->launched = false;
+    strcpy(item->active, "active");
+    leads(&w);
+    opens_session(&w, "b");
+    assert_true(is_assigned(&w, "b", APP));
+    world_done(&w);
+}
+
 static void the_time_limit_ends_with_the_last_need(void **state)
 {
     struct world w;
@@ -843,6 +863,7 @@ int main(void)
         cmocka_unit_test(a_machine_that_reports_no_file_is_sent_one),
         cmocka_unit_test(a_loaded_unit_gets_a_credential_while_its_start_waits),
         cmocka_unit_test(a_new_session_keeps_a_loaded_unit_whose_start_waits),
+        cmocka_unit_test(a_new_session_keeps_a_unit_whose_start_is_only_noted),
         cmocka_unit_test(the_time_limit_ends_with_the_last_need),
         cmocka_unit_test(a_reboot_waits_for_a_service_only_for_a_while),
         cmocka_unit_test(a_reboot_does_not_wait_for_the_next_job),
