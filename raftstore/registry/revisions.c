@@ -75,6 +75,22 @@ const struct registry_revision *registry_revision_before(const struct registry_u
     return find_healthy(unit, registry_wanted_content(unit));
 }
 
+bool registry_was_rejected(const struct registry *registry, const struct registry_unit *unit)
+{
+    bool has_failed = false;
+
+    if (registry->level < FEATURE_LEVEL_POINTS || unit->revision_count == 0)
+        return false;
+    for (size_t i = 0; i < unit->revision_count; i++) {
+        if (unit->revisions[i].content != registry_newest_revision(unit)->content)
+            continue;
+        if (unit->revisions[i].healthy)
+            return false;
+        has_failed = has_failed || unit->revisions[i].state == ROLLOUT_FAILED;
+    }
+    return has_failed;
+}
+
 const struct registry_content *registry_wanted_content(const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);

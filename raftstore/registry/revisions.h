@@ -135,6 +135,10 @@ const struct registry_revision *registry_rollback_target(const struct registry_u
 /* Says why there is none: -EINVAL. */
 int registry_check_rollback(const struct registry_unit *unit, unsigned number, struct err *err);
 
+/* Whether the unit's newest content has failed, and has never been healthy. A return to a restore point
+ * leaves such a unit, unloaded, if the failed release has added it. */
+bool registry_was_rejected(const struct registry *registry, const struct registry_unit *unit);
+
 /* The content that the unit is to have when its rollout is done. */
 const struct registry_content *registry_wanted_content(const struct registry_unit *unit);
 const struct requirements *registry_wanted_requirements(const struct registry_unit *unit);

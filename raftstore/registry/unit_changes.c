@@ -364,8 +364,9 @@ static void defer_content(struct registry *registry, const Fleet__UnitChange *ch
     revision.file_replicas = change->file_replicas;
     revision.legacy = change->legacy;
     if (revision.content != NULL && (awaits_point || revision.content != registry_wanted_content(unit))) {
-        const bool has_run = registry_wanted_state(unit) == UNIT_STATE_LAUNCHED &&
-                             registry_open_point_of(registry, unit->name) != NULL;
+        const bool has_run =
+            registry_was_rejected(registry, unit) || (registry_wanted_state(unit) == UNIT_STATE_LAUNCHED &&
+                                                      registry_open_point_of(registry, unit->name) != NULL);
 
         begin_revision(registry, unit, &revision, !has_run || change->was_healthy);
         registry_releases_note_revision(registry, unit, false);

@@ -338,9 +338,11 @@ int point_check_start(const struct registry *registry, const struct registry_uni
         return 0;
     for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
         const struct point_unit *entry = entry_of(registry, point, member);
+        const bool is_added =
+            entry == NULL || entry->hash[0] == '\0' ||
+            (entry->state == UNIT_STATE_INACTIVE && registry_was_rejected(registry, member));
 
-        if (point->set == member->set && has_taken_back(point, release) &&
-            (entry == NULL || entry->hash[0] == '\0'))
+        if (point->set == member->set && has_taken_back(point, release) && is_added)
             return err_set(err, -EBUSY,
                            "it came with a release that was rolled back with its data, and may migrate that "
                            "data again: apply the application's files, or run fleetctl destroy %s",

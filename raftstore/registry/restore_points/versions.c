@@ -128,13 +128,15 @@ void versions_start_new(struct registry *registry, struct registry_point *point)
     reset_instances(registry, point, false);
 }
 
-/* A rollout would only load a command with an end, and not run it. */
+/* A rollout would only load a command with an end, and not run it. And it would first start the earlier
+ * revision of a unit that did not run, which may be that of a failed release. */
 void versions_release(struct registry *registry, struct registry_point *point)
 {
     NAME_MAP_FOREACH (struct point_unit, entry, &point->units) {
         struct registry_unit *unit = find_unit(registry, name_map_name(entry));
 
-        if (unit != NULL && entry->is_changed && registry_is_deferred(unit) && unit->requirements->job.ends)
+        if (unit != NULL && entry->is_changed && registry_is_deferred(unit) &&
+            (unit->requirements->job.ends || entry->is_waiting))
             take_new_revision(registry, unit, entry);
     }
 }

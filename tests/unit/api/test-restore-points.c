@@ -75,6 +75,7 @@ static void step(struct world *world, enum point_phase to, const char *reason, c
     body.to = to;
     body.reason = (char *)reason;
     body.leak = (char *)leak;
+    body.outcome = to == POINT_ENDED && point_of(world)->is_forced ? POINT_UNPROTECTED : POINT_UNDECIDED;
     command.body_case = FLEET__COMMAND__BODY_CHANGE_POINT;
     command.change_point = &body;
     command.wall_ms = 1800000000000 + 1000 * to;
@@ -326,6 +327,28 @@ static void only_a_release_starts_what_a_return_has_unloaded(void **state)
     }
 }
 
+/* The copy fails, so that the forced release continues with ordinary rollouts. */
+static void a_forced_release_neither_starts_nor_trusts_a_rejected_revision(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *added;
+
+    for (int is_second = 0; is_second <= 1; is_second++) {
+        apply(world, "{}", NULL, WEB, WIKI(2), "new.service", is_second ? RUNS(4) : RUNS(2), NULL);
+        reach(world, POINT_TRYING, "");
+        assert_int_equal(undo(world, WITH_STATE, NULL), 200);
+        reach(world, POINT_ENDED, "");
+        assert_int_equal(start(world, "new.service"), 409);
+    }
+    apply(world, "{\"allowSharing\":true}", NULL, WEB, WIKI(3), "new.service", RUNS(3), NULL);
+    reach(world, POINT_COPYING, "");
+    step(world, POINT_ENDED, "the disk is full", "");
+    assert_int_equal(point_of(world)->outcome, POINT_UNPROTECTED);
+    added = registry_unit(world->registry, "new.service");
+    assert_non_null(strstr(added->content->text, "sleep 3"));
+    assert_null(registry_last_healthy(added));
+}
+
 #define TEST_WIKI(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -336,6 +359,7 @@ int main(void)
         TEST_WIKI(a_reader_waits_for_a_change),
         cmocka_unit_test(a_rollback_discards_writes_only_by_request),
         cmocka_unit_test(only_a_release_starts_what_a_return_has_unloaded),
+        TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
         TEST_WIKI(a_late_abort_discards_nothing),
         TEST_WIKI(a_repeated_request_returns_only_once),
         TEST_WIKI(an_ended_point_says_why),
