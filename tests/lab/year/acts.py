@@ -1083,7 +1083,7 @@ def replace_dead_host(judge: Judge) -> None:
             judge.require_serving(2, "the restore")
 
 
-@act(SITES, seeds="2")
+@act(SITES, seeds="223")
 def use_device(judge: Judge, role: str) -> None:
     """A container finds the only host with its device, and keeps running when the device is pulled out."""
     host, device = judge.site.host(role), "/dev/ttyYEAR0"
