@@ -106,6 +106,21 @@ static bool was_created_anew(const struct registry_unit *unit, const struct unit
     return registry_newest_revision(unit)->number < past->first->revision;
 }
 
+/* Whether only releases that have returned to their restore point had the unit, up to this revision. */
+static bool was_only_rejected(const struct registry_unit *unit, const struct registry_revision *previous)
+{
+    bool is_rejected = false;
+
+    if (previous->number != (unsigned)(previous - unit->revisions) + 1)
+        return false;
+    for (const struct registry_revision *at = unit->revisions; at <= previous; at++) {
+        if (at->healthy)
+            return false;
+        is_rejected = is_rejected || (at->state == ROLLOUT_FAILED && at->content == previous->content);
+    }
+    return is_rejected;
+}
+
 /* For a unit that has been in the application all the time. Sets 'to' and 'skips'. */
 static enum undo_fate choose_revision(const struct registry *registry, const struct registry_unit *unit,
                                       struct undo_unit *choice)
@@ -119,6 +134,8 @@ static enum undo_fate choose_revision(const struct registry *registry, const str
         return UNDO_JOB;
     if (previous == NULL)
         return UNDO_FORGOTTEN;
+    if (was_only_rejected(unit, previous))
+        return UNDO_ADDED;
     if (to == NULL)
         return UNDO_ALL_FAILED;
     choice->misfit = registry_find_misfit(registry, unit, to->content);

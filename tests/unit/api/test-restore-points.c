@@ -347,6 +347,8 @@ static void a_forced_release_neither_starts_nor_trusts_a_rejected_revision(void 
     added = registry_unit(world->registry, "new.service");
     assert_non_null(strstr(added->content->text, "sleep 3"));
     assert_null(registry_last_healthy(added));
+    assert_int_equal(undo(world, "{\"dryRun\":true}", NULL), 200);
+    assert_has(world, "\"cause\":\"added\",\"name\":\"new.service\"");
 }
 
 #define TEST_WIKI(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
