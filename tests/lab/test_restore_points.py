@@ -109,6 +109,27 @@ def test_a_failed_update_returns_with_its_data(cluster: Cluster) -> None:
 
 
 @lab_test(tier="slow", hosts=1)
+def test_an_added_migration_returns_with_the_data(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+
+    def release(script: str, status: int, *words: str) -> None:
+        write(cluster, "migrate", "Type=oneshot", f"ExecStart=/bin/sh -c '{script}'", "StateDirectory=wiki", "[X-Fleet]",
+              "RunOnce=yes", "MachineOf=web.service", "RollbackWithState=yes")
+        assert_ends(cluster.ctl(host, "apply", "/root/wiki", check=False, timeout=100), status, *words)
+
+    write(cluster, "web", "ExecStart=/bin/sleep inf", "StateDirectory=wiki", "[X-Fleet]", "Sticky=yes", "UpdateWatchSec=1")
+    cluster.ctl(host, "apply", "/root/wiki")
+    host.write("/var/lib/wiki/page", "text")
+    for _ in range(2):
+        release("rm /var/lib/wiki/page; false", 1, "no write is lost")
+        assert host.read("/var/lib/wiki/page") == "text"
+        cluster.wait_active("web.service")
+    assert_ends(cluster.ctl(host, "start", "migrate", check=False), 1, "may migrate that data again")
+    release("echo new >/var/lib/wiki/page", 0, "made a restore point")
+    assert host.read("/var/lib/wiki/page") == "new\n"
+
+
+@lab_test(tier="slow", hosts=1)
 def test_a_foreign_writer_stops_nothing(cluster: Cluster) -> None:
     host, holds = cluster.hosts[0], "exec sleep infinity 3>>/var/lib/wiki/log"
 

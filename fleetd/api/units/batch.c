@@ -129,7 +129,7 @@ static void set_stop(json_t *json, const struct batch *batch, const struct item 
         http_json_set_text(json, "stopsApplication",
                            change->directory != NULL && change->directory[0] != '\0'
                                ? application_name(change->directory)
-                               : point_application_name(batch->registry, item->before->set));
+                               : point_application_name(batch->registry, change->set ?: item->before->set));
 }
 
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)

@@ -12,6 +12,7 @@
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/legacy.h"
+#include "raftstore/registry/replicas.h"
 #include "raftstore/registry/restore_points/points.h"
 
 static uint64_t set_before(const struct unit_change *change)
@@ -24,12 +25,36 @@ static uint64_t set_after(const struct unit_change *change)
     return change->set ?: set_before(change);
 }
 
-/* A change that restarts nothing migrates nothing. */
+/* The ID that the change's application has before the request; 0: the application is new. */
+static uint64_t stored_set(const struct unit_changes *changes, const struct unit_change *change)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    if (change->before != NULL || change->set == 0)
+        return set_before(change);
+    CHANGES_FOREACH (other, changes)
+        if (set_after(other) == change->set && set_before(other) != 0)
+            return set_before(other);
+    registry_set_key(change->set, id);
+    return registry_index_count(changes->registry, INDEX_SET, id) > 0 ? change->set : 0;
+}
+
+/* A change that starts and restarts nothing migrates nothing, and a new application has no data yet. */
 static bool asks_for_point(const struct unit_changes *changes, const struct unit_change *change)
 {
-    return change_is_new(change) && change->before != NULL && change->requirements->point.is_wanted &&
-           registry_history_owner(changes->registry, change->before) == change->before &&
-           registry_needs_restart(changes->registry, change->before, change->text, change->text_size);
+    const struct registry_unit *before = change->before;
+    const bool launches = change->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+
+    if (change->requirements == NULL || !change->requirements->point.is_wanted)
+        return false;
+    if (before == NULL)
+        return launches && !change->is_from_template && stored_set(changes, change) != 0;
+    if (registry_history_owner(changes->registry, before) != before)
+        return false;
+    if (change_is_new(change))
+        return registry_needs_restart(changes->registry, before, change->text, change->text_size);
+    return change->applies && launches && registry_wanted_state(before) == UNIT_STATE_INACTIVE &&
+           registry_was_rejected(changes->registry, before);
 }
 
 /* ---- a new point ---- */
@@ -65,7 +90,7 @@ static struct members list_members(const struct unit_changes *changes, const str
         members.items[members.count++] =
             (struct member){change->name, change->requirements, change, change->before};
     }
-    registry_set_key(set_before(first), id);
+    registry_set_key(stored_set(changes, first), id);
     REGISTRY_FOREACH (unit, changes->registry, INDEX_SET, id) {
         if (!changes_leave_file(changes, unit))
             continue;
@@ -98,6 +123,7 @@ static int check_possible(const struct unit_changes *changes, const struct unit_
 {
     _cleanup_(members_done) struct members members = list_members(changes, change);
     _cleanup_(strlist_done) struct strlist excluded = {0};
+    const uint64_t set = stored_set(changes, change);
 
     if (set_after(change) == 0 || changes->way != WAY_POST)
         return err_set(err, -EINVAL, "only fleetctl apply and fleetctl release update an application");
@@ -109,16 +135,16 @@ static int check_possible(const struct unit_changes *changes, const struct unit_
                 "fleetctl rollback %s",
                 member->name, member->name, member->name);
     list_excluded(&members, &excluded);
-    return set_before(change) != 0 ? point_check_data(changes->registry, set_before(change), &excluded, err)
-                                   : 0;
+    return set != 0 ? point_check_data(changes->registry, set, &excluded, err) : 0;
 }
 
 static void mark_application(struct unit_changes *changes, struct unit_change *first)
 {
+    const uint64_t set = stored_set(changes, first);
+
     first->begins_point = true;
     CHANGES_FOREACH (change, changes)
-        if (set_after(change) == set_after(first) ||
-            (change->destroy && set_before(change) == set_before(first)))
+        if (set_after(change) == set_after(first) || (change->destroy && set_before(change) == set))
             change->awaits_point = true;
 }
 

@@ -38,7 +38,7 @@ int registry_points_check_change(struct registry *registry, const Fleet__UnitCha
     const struct registry_point *point =
         registry_open_point_of(registry, change->name) ?: registry_open_point(registry, change->set);
 
-    if (change->begins_point && (unit == NULL || !change->has_text || set_after(unit, change) == 0))
+    if (change->begins_point && (!change->has_text || set_after(unit, change) == 0))
         return registry_refuse(registry, -ESTALE, "unit %s has changed in the meantime", change->name);
     /* Some homes would have the old data and some the new one, and nothing would record that. */
     if (point != NULL && change->destroy && point->phase == POINT_EXCHANGING)
@@ -126,15 +126,15 @@ static void begin(struct registry *registry, const Fleet__ChangeUnits *command,
     point->set = set;
     point->is_forced = change->forces_point;
     point->wall_ms = registry->wall_ms;
-    registry_set_string(&point->unit, unit->name);
+    registry_set_string(&point->unit, change->name);
     record_application(registry, point, set);
     for (size_t i = 0; i < command->n_changes;
          i++) { /* The application may get a new ID, or further units. */
         const Fleet__UnitChange *other = command->changes[i];
         const struct registry_unit *member = registry_unit(registry, other->name);
 
-        if (member != NULL &&
-            (other->set == set || (other->destroy && member->set == unit->set && unit->set != 0)))
+        if (member != NULL && (other->set == set || (other->destroy && unit != NULL &&
+                                                     member->set == unit->set && unit->set != 0)))
             record(point, member);
     }
 }

@@ -242,6 +242,7 @@ static void return_unit(struct registry *registry, struct registry_unit *unit,
     if (content == NULL) {
         reject(registry, unit, point);
         set_state(registry, unit, UNIT_STATE_INACTIVE);
+        unit->runs.finished = RUN_NONE; /* It has not run on this data. */
         return;
     }
     if (gets_earlier_state(point, entry, unit, has_other_file)) {

@@ -351,6 +351,24 @@ static void a_forced_release_neither_starts_nor_trusts_a_rejected_revision(void 
     assert_has(world, "\"cause\":\"added\",\"name\":\"new.service\"");
 }
 
+/* Only the added job has the option. Its second attempt has the same file. */
+static void an_added_migration_gets_a_point(void **state)
+{
+    struct world *world = *state;
+
+    for (int attempt = 1; attempt <= 2; attempt++) {
+        apply(world, "{}", NULL, "schema.service", JOB(2) "RollbackWithState=yes\n", OLD, RUNS(2), NULL);
+        assert_non_null(registry_open_points(world->registry));
+        assert_non_null(
+            registry_holding_point(world->registry, registry_unit(world->registry, "schema.service"), NULL));
+        reach(world, POINT_TRYING, "");
+        assert_int_equal(point_of(world)->part_count, 1);
+        assert_int_equal(undo(world, WITH_STATE, NULL), 200);
+        reach(world, POINT_ENDED, "");
+        assert_int_equal(registry_unit(world->registry, "schema.service")->desired, UNIT_STATE_INACTIVE);
+    }
+}
+
 #define TEST_WIKI(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -362,6 +380,7 @@ int main(void)
         cmocka_unit_test(a_rollback_discards_writes_only_by_request),
         cmocka_unit_test(only_a_release_starts_what_a_return_has_unloaded),
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
+        TEST_WIKI(an_added_migration_gets_a_point),
         TEST_WIKI(a_late_abort_discards_nothing),
         TEST_WIKI(a_repeated_request_returns_only_once),
         TEST_WIKI(an_ended_point_says_why),
