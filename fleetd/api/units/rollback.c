@@ -87,7 +87,7 @@ static bool can_undo_rest(const struct registry *registry, const struct registry
 
     registry_set_key(release->set, id);
     list = registry_releases(registry, id);
-    if (release != release_list_newest(list) || release == list->items || undo_has_misfit(registry, release))
+    if (release != release_list_newest(list) || release == list->items || undo_is_refused(registry, release))
         return false;
     for (size_t i = 0; i < rest->count; i++)
         if (undo_unit_of(registry, release, name_map_get(&release->units, rest->items[i])).fate ==

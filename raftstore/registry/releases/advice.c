@@ -11,6 +11,9 @@
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/restore_points/points.h"
 
+/* Each unit of a release may ask for advice, and the check looks at all of them. */
+#define CHECKED_UNITS_MAX 256u
+
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static const char *name_of(const struct registry *registry, const char *id)
@@ -56,7 +59,9 @@ char *release_rollback_argument(const struct registry *registry, const struct re
     if (entry == NULL || newest->kind == RELEASE_UNDO ||
         undo_unit_of(registry, newest, entry).fate != UNDO_GOES_BACK)
         return xstrdup(unit->name);
-    if (registry_is_compose_service(registry, unit) && undo_has_misfit(registry, newest))
+    if ((registry_is_compose_service(registry, unit) ||
+         name_map_count(&newest->units) <= CHECKED_UNITS_MAX) &&
+        undo_is_refused(registry, newest))
         return xstrdup(unit->name);
     return release_application_argument(registry, newest);
 }

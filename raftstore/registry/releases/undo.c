@@ -192,11 +192,14 @@ struct undo_unit undo_unit_of(const struct registry *registry, const struct regi
                   &(struct unit_past){release, entry, entry, is_addition(entry), is_succession(entry)}, true);
 }
 
-bool undo_has_misfit(const struct registry *registry, const struct registry_release *release)
+bool undo_is_refused(const struct registry *registry, const struct registry_release *release)
 {
-    NAME_MAP_FOREACH (struct release_unit, entry, &release->units)
-        if (undo_unit_of(registry, release, entry).fate == UNDO_MISFIT)
+    NAME_MAP_FOREACH (struct release_unit, entry, &release->units) {
+        const enum undo_fate fate = undo_unit_of(registry, release, entry).fate;
+
+        if (fate == UNDO_MISFIT || fate == UNDO_FORGOTTEN || fate == UNDO_ALL_FAILED)
             return true;
+    }
     return false;
 }
 

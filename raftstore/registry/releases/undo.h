@@ -61,8 +61,8 @@ int undo_check_whole(const struct undo *undo, bool is_forced, struct err *err);
 void undo_recall(const struct registry *registry, const struct release_list *list,
                  const struct registry_release *rollback, struct undo *ret);
 
-/* Whether undo_check_whole() would refuse the rollback of this release. */
-bool undo_has_misfit(const struct registry *registry, const struct registry_release *release);
+/* Whether undo_check() or undo_check_whole() would refuse the rollback of this release. */
+bool undo_is_refused(const struct registry *registry, const struct registry_release *release);
 
 /* What becomes of one unit if only this release is undone. */
 struct undo_unit undo_unit_of(const struct registry *registry, const struct registry_release *release,

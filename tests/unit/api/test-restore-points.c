@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/restore_points/points.h"
 #include "tests/unit/support/api-world.h"
 
@@ -369,6 +370,32 @@ static void an_added_migration_gets_a_point(void **state)
     }
 }
 
+/* The first revision of the added unit has failed, so the whole release cannot be undone. */
+static void the_advice_is_no_rollback_that_is_refused(void **state)
+{
+    struct world *world = *state;
+    Fleet__RolloutChange pause = FLEET__ROLLOUT_CHANGE__INIT, *list[] = {&pause};
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(freep) char *argument = NULL;
+
+    apply(world, "{}", NULL, "new.service", RUNS(1), NULL);
+    pause.unit = (char *)"new.service";
+    pause.revision = 1;
+    pause.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE;
+    pause.failed = &pause.unit;
+    pause.n_failed = 1;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    world_apply(world, &command);
+    apply(world, "{}", NULL, "new.service", RUNS(2), OLD, RUNS(2), NULL);
+    assert_int_equal(undo(world, "{\"dryRun\":true}", NULL), 409);
+    argument = release_rollback_argument(world->registry, registry_unit(world->registry, OLD));
+    assert_string_equal(argument, OLD);
+}
+
 #define TEST_WIKI(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -381,6 +408,7 @@ int main(void)
         cmocka_unit_test(only_a_release_starts_what_a_return_has_unloaded),
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
         TEST_WIKI(an_added_migration_gets_a_point),
+        TEST_WIKI(the_advice_is_no_rollback_that_is_refused),
         TEST_WIKI(a_late_abort_discards_nothing),
         TEST_WIKI(a_repeated_request_returns_only_once),
         TEST_WIKI(an_ended_point_says_why),
