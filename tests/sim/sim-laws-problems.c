@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "fleetd/scheduler/problems/problems.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "tests/sim/sim-laws.h"
 
 static char verdict[512];
@@ -57,6 +58,15 @@ static enum condition condition_of_copies(const struct registry_unit *unit)
     return count > 0 ? worst : NOT_AS_WANTED;
 }
 
+/* Its copies may run, and still not serve their URL. Law 50 judges that. */
+static bool has_failed_its_trial(const struct registry_unit *unit)
+{
+    const struct registry_revision *newest = registry_newest_revision(unit);
+    const struct registry_point *point = registry_kept_point(laws.truth, unit->set, 0);
+
+    return point != NULL && point->outcome == POINT_FAILED && newest != NULL && revision_has_failed(newest);
+}
+
 static enum condition condition_of(const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);
@@ -70,7 +80,8 @@ static enum condition condition_of(const struct registry_unit *unit)
     if (run != NULL && run->result == RUN_FAILED && unit->desired == UNIT_STATE_LOADED &&
         unit->runs.launch == 0)
         return NOT_AS_WANTED;
-    if (copies == AS_WANTED && (is_paused || (run != NULL && run->result != RUN_SUCCEEDED)))
+    if (copies == AS_WANTED &&
+        (is_paused || has_failed_its_trial(unit) || (run != NULL && run->result != RUN_SUCCEEDED)))
         return UNCLEAR;
     return copies;
 }

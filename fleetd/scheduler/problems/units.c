@@ -27,9 +27,11 @@
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/urls/served_sites.h"
+#include "fleetd/scheduler/urls/verdict.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/releases/advice.h"
+#include "raftstore/registry/replicas.h"
 
 /* ---- what the registry knows ---- */
 
@@ -67,6 +69,29 @@ static void find_stuck_rollout(const struct scheduler *scheduler, const struct r
         finding->advice = problem_kind_advice(PROBLEM_UNIT_FAILED, unit->name);
     else
         finding->advice = problem_kind_advice(PROBLEM_ROLLOUT_STUCK, argument);
+}
+
+/* A URL that did not serve before pauses no rollout, but it fails the trial of a restore point. If the data
+ * cannot return by itself, the update awaits a person all the same. */
+static void find_failed_update(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               struct findings *out)
+{
+    const struct registry_revision *newest = registry_newest_revision(unit);
+    const struct registry_point *point;
+
+    if (newest == NULL || newest->state != ROLLOUT_DONE || !revision_has_failed(newest) ||
+        registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
+        return;
+    point = registry_kept_point(scheduler->registry, unit->set, 0);
+    if (point == NULL || point->outcome != POINT_FAILED)
+        return;
+    out->depends_on_time = true; /* The URL may begin to serve. */
+    if (urls_health(scheduler, unit) == URLS_HEALTHY)
+        return;
+    findings_add(out, PROBLEM_ROLLOUT_STUCK, "",
+                 xasprintf("revision %u does not serve its URL, so release %u has failed", newest->number,
+                           point->release))
+        ->advice = release_way_back_for_data(scheduler->registry, unit);
 }
 
 /* Whether a user has stopped the loaded unit, and so accepts its failure. "fleetctl stop" launches and loads
@@ -754,6 +779,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
         return;
     if (unit != NULL) {
         find_stuck_rollout(scheduler, unit, out);
+        find_failed_update(scheduler, unit, out);
         find_failed_run(scheduler, unit, out);
         scheduler_find_dispute(scheduler, unit, out);
         find_missing_value(scheduler, unit, out);

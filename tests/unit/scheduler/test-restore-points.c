@@ -501,6 +501,38 @@ static void releases(const char *story)
     }
 }
 
+#define PUBLISHED "Announce=http:80\nPublish=https://shop.test\n"
+
+static void site_responds(unsigned status)
+{
+    item_of(machine_of(w, placed_on(w, SITE)), SITE)->url_status = status;
+    reports(w, placed_on(w, SITE), SITE, "active");
+    pass(UPDATE_MS);
+}
+
+/* The open port is a leak, so the data does not return by itself. */
+static void a_url_that_failed_before_leaves_a_problem_until_it_serves(void **state)
+{
+    begin_shop();
+    cluster_sets(w, "service_network", "10.96.0.0/16");
+    release(SITE, SITE_AT(2) PUBLISHED, NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    site_responds(200);
+    site_responds(500);
+    release(SITE, SITE_AT(3) PUBLISHED, NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    site_responds(500);
+    pass(20 * UPDATE_MS); /* The rollout waits for a repair. */
+    assert_int_equal(point()->outcome, POINT_FAILED);
+    assert_piece(problem(PROBLEM_ROLLOUT_STUCK), "does not serve its URL");
+    assert_string_equal(scheduler_problems(w->scheduler, PROBLEM_ROLLOUT_STUCK)->advice,
+                        "fleetctl rollback --with-state shop/");
+    site_responds(200);
+    assert_null(scheduler_problems(w->scheduler, PROBLEM_ROLLOUT_STUCK));
+}
+
 /* Each part is an alert. */
 static void failed_data_is_a_warning_without_parts(void **state)
 {
@@ -591,6 +623,7 @@ int main(void)
         TEST(a_return_prepares_no_unit_that_it_unloads),
         TEST(a_point_stays_while_an_unchanged_job_has_failed),
         TEST(the_record_names_the_culprit_and_the_release_that_runs),
+        TEST(a_url_that_failed_before_leaves_a_problem_until_it_serves),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
