@@ -34,8 +34,9 @@ struct pace_choice {
 void pace_add(struct pace *pace, const struct pace_sample *sample);
 struct pace_choice pace_choose(const struct pace *pace);
 
-/* A request with so many bytes was too large, as for a reverse proxy. Returns whether the next pieces are
- * smaller. They then have the size that versions before 3.3.0 send. */
+/* Limits all further pieces to 1 MiB, the size that versions before 3.3.0 send. Call it when fleetd or a
+ * reverse proxy has refused a request body of 'bytes' with HTTP status 413 (Content Too Large). Returns
+ * whether the limit is below 'bytes', so that a retry can succeed. */
 bool pace_limit(struct pace *pace, size_t bytes);
 
 /* Forgets the measurements, but not the limit. */

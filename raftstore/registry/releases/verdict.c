@@ -2,10 +2,10 @@
 #include <config.h>
 
 #include "raftstore/registry/releases/verdict.h"
-#include "units/name.h"
 
 #include "base/cleanup.h"
 #include "raftstore/registry/successors.h"
+#include "units/name.h"
 
 const char *release_verdict_to_string(enum release_verdict verdict)
 {
