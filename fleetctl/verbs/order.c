@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/pattern_jobs.h"
 #include "fleetctl/changes/unit_questions.h"
@@ -121,12 +122,45 @@ int verb_try_restart(struct ctl *ctl, const struct strlist *args)
     return give_order(ctl, args, body);
 }
 
+static bool is_selected(struct ctl *ctl, const struct strlist *args, const char *name)
+{
+    _cleanup_(json_decrefp) json_t *unit = NULL;
+
+    if (!cluster_units_matches(args, name) && !applications_have(ctl, name))
+        return false;
+    if (ctl->selector.count == 0)
+        return true;
+    return ctl_api_get(ctl->api, "units", name, &unit, NULL) == 0 && cluster_units_has_labels(ctl, unit);
+}
+
+/* A run-failed without a machine comes from the cluster's record of the runs, which systemd cannot reset. */
+static void warn_of_failed_runs(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+
+    ctl_api_call(ctl->api, "GET", "problems", NULL, 0, &reply, NULL);
+    JSON_FOREACH (problem, json_object_get(reply, "problems")) {
+        const char *name = ctl_api_text(problem, "unit");
+
+        if (streq(ctl_api_text(problem, "kind"), "run-failed") &&
+            ctl_api_text(problem, "machineID")[0] == '\0' && is_selected(ctl, args, name))
+            print_warning(
+                "the last run of %s has failed, and the error run-failed stays until it runs again: "
+                "fleetctl start %s",
+                name, name);
+    }
+}
+
 int verb_reset_failed(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "order", "reset-failed");
     const struct strlist all = {.items = (char *[]){(char *)"*"}, .count = 1};
+    const struct strlist *chosen = args->count > 0 ? args : &all;
+    const int code = give_order(ctl, chosen, body);
 
-    return give_order(ctl, args->count > 0 ? args : &all, body);
+    if (code != CTL_EXIT_UNKNOWN)
+        warn_of_failed_runs(ctl, chosen);
+    return code;
 }
 
 /* Parses "HUP", "SIGHUP", "1" or "RTMIN+3". Returns 0 for other texts. */

@@ -20,6 +20,20 @@ def answer_units(machines: list[Json]) -> Callable[[Json], Json]:
     return lambda body: {"units": [{"name": name, "desiredState": "launched", "machines": machines} for name in body["units"]]}
 
 
+def test_reset_failed_names_the_failed_runs_that_it_leaves(b: Bench) -> None:
+    """The problem with a machine is only systemd's state there, which the command resets."""
+    for name in ("a", "b", "global"):
+        b.fake.add(f"{name}.service", SERVICE, "loaded", machine="a" * 32)
+    b.fake.add("finished.service", SERVICE, "inactive")
+    b.fake.on("POST", "/orders", call=answer_units([ONE]))
+    b.fake.on("GET", "/problems", json={"problems": [
+        {"kind": kind, "unit": f"{name}.service", "machineID": machine} for kind, name, machine in (
+            ("run-failed", "a", ""), ("run-overdue", "b", ""), ("run-failed", "global", "a" * 32), ("run-failed", "finished", ""))]})
+    for arguments, named in (("a", "a"), ("b global", ""), ("", "a finished")):
+        said = b.expect(["reset-failed", *arguments.split()], 0, "", None)[2]
+        assert re.findall(r"run-failed stays .*: fleetctl start (\w+)\.service$", said, re.M) == named.split(), said
+
+
 def entry(usec: int, message: str, machine: str = "a") -> Json:
     return {"__REALTIME_TIMESTAMP": str(usec), "_MACHINE_ID": machine * 32, "MESSAGE": message}
 
