@@ -203,7 +203,7 @@ components:
         last: {$ref: TimeOrNull, description: "When it last triggered its unit."}
         planned: {$ref: TimeOrNull, description: "The scheduled time of that run."}
         result: {type: string, description: "The result of the unit's last run, running, or empty."}
-        reason: {type: string, description: "Why the timer waits."}
+        reason: {type: string, description: "Why the timer waits, or else why the last run has not succeeded."}
         labels: {$ref: Labels}
 
     JobProgress:

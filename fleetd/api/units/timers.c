@@ -17,16 +17,24 @@ struct listing {
     struct api_page page;
 };
 
-/* "running", how the last run has ended, or "". */
-static const char *result_of(const struct api_request *request, const char *name, const char *machine_id)
+struct last_run {
+    const char *result; /* "running", how it has ended, or "". */
+    const char *reason; /* Why it has not succeeded, or "". */
+};
+
+static struct last_run last_run_of(const struct api_request *request, const char *name,
+                                   const char *machine_id)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), name);
     const struct registry_run *last = unit != NULL ? api_last_run(request, unit, machine_id) : NULL;
     struct registry_run run;
 
     if (unit != NULL && api_run_goes_on(request, unit, machine_id, &run))
-        return "running";
-    return last != NULL ? run_result_to_string(last->result) : "";
+        return (struct last_run){"running", ""};
+    if (last == NULL)
+        return (struct last_run){"", ""};
+    return (struct last_run){run_result_to_string(last->result),
+                             last->result != RUN_SUCCEEDED ? last->reason : ""};
 }
 
 /* Why the timer has no next time; "": it elapses, or has done all that it is for. The caller owns it. */
@@ -50,6 +58,7 @@ static void add_timer(struct listing *listing, const struct registry_unit *unit,
     const struct registry_timer *last = known.planned_wall_ms != 0 ? &known : NULL;
     _cleanup_(freep) char *reason = NULL;
     char key[PAGE_KEY_MAX + 1];
+    struct last_run run;
     json_t *json;
 
     snprintf(key, sizeof key, "%s %s", unit->name, machine_id);
@@ -59,6 +68,7 @@ static void add_timer(struct listing *listing, const struct registry_unit *unit,
         (last == NULL || report->details->timer.triggered_wall_ms > last->triggered_wall_ms))
         last = &report->details->timer;
     reason = reason_of(listing->request, unit, report);
+    run = last_run_of(listing->request, unit->requirements->timer_starts, machine_id);
     json = json_object();
     json_object_set_new(json, "name", http_json_text(unit->name));
     json_object_set_new(json, "activates", http_json_text(unit->requirements->timer_starts));
@@ -66,10 +76,8 @@ static void add_timer(struct listing *listing, const struct registry_unit *unit,
     http_json_set_nonzero_or_null(json, "next", report != NULL ? report->details->timer_next_wall_ms : 0);
     http_json_set_nonzero_or_null(json, "last", last != NULL ? last->triggered_wall_ms : 0);
     http_json_set_nonzero_or_null(json, "planned", last != NULL ? last->planned_wall_ms : 0);
-    json_object_set_new(
-        json, "result",
-        http_json_text(result_of(listing->request, unit->requirements->timer_starts, machine_id)));
-    json_object_set_new(json, "reason", http_json_text(reason));
+    json_object_set_new(json, "result", http_json_text(run.result));
+    json_object_set_new(json, "reason", http_json_text(reason[0] != '\0' ? reason : run.reason));
     api_labels_set(json, unit);
     api_page_add(&listing->page, json);
 }

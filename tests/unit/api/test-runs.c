@@ -112,6 +112,13 @@ static void test_a_timer(void **state)
         "\",\"name\":\"a.timer\",\"next\":9000,\"planned\":5000,\"reason\":\"\",\"result\":\"succeeded\"},"
         "{\"activates\":\"b.service\",\"last\":null,\"machineID\":\"\",\"name\":\"b.timer\",\"next\":null,"
         "\"planned\":null,\"reason\":\"no machine\",\"result\":\"\"}]}");
+
+    put(world, "a.service", JOB("launched"), 204);
+    place(world, "a.service", ID_A);
+    world->run_reason = "exit status 3";
+    record_run(world, "a.service", "fedcba9876543210", FLEET__RUN_RESULT__RUN_RESULT_FAILED, 3);
+    ask(world, "GET", V1 "/timers", NULL);
+    assert_has(world, "\"reason\":\"exit status 3\",\"result\":\"failed\"");
 }
 
 static uint64_t post(struct world *world, const char *body)

@@ -548,6 +548,7 @@ void record_run(struct world *world, const char *unit, const char *invocation, F
     run.invocation = (ProtobufCBinaryData){.len = INVOCATION_SIZE, .data = (uint8_t *)invocation};
     run.result = result;
     run.exit_status = exit_status;
+    run.reason = (char *)(world->run_reason ?: "");
     run.planned_wall_ms = 1000;
     run.begin_wall_ms = 2000;
     run.end_wall_ms = 5000;

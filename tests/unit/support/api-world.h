@@ -71,6 +71,7 @@ struct world {
     const char *mute;          /* A machine that cannot be asked. */
     const char *host_response; /* ask() lets each host respond with this JSON; NULL: it expects no query. */
     const char *ran_on;        /* The machine of record_run(); NULL: ID_A. */
+    const char *run_reason;    /* Of the runs that record_run() adds; NULL: none. */
     /* The facts about the voters, made from the registry. */
     bool two_voters;   /* The server with id 2 is a voter, too. */
     bool silent_voter; /* The server with id 3, which does not answer, is one, too. */
