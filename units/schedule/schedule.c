@@ -45,6 +45,13 @@ static const char *why_never(const struct calendar *calendar, uint64_t now_wall_
     return (uint64_t)(day + 1) * 24 * HOUR_MS + ZONE_BEHIND_MS <= now_wall_ms ? "its date has passed" : NULL;
 }
 
+/* Whether a change to summer time could skip a run. A timer that elapses every hour does so again soon. */
+static bool meets_clock_change(const struct calendar *calendar)
+{
+    return (calendar->hours & CHANGE_HOURS) != 0 && calendar->hours != CALENDAR_ALL_HOURS &&
+           calendar->months != JANUARY;
+}
+
 uint64_t schedule_interval_ms(const struct unit_file *timer, const char *name)
 {
     uint64_t interval_ms = UINT64_MAX, span_ms;
@@ -67,12 +74,26 @@ uint64_t schedule_interval_ms(const struct unit_file *timer, const char *name)
 
 /* ---- errors ---- */
 
+/* Adds the expressions for a schedule of cron, in forms that get no warning. */
+static void suggest_calendars(const char *value, struct strlist *to)
+{
+    _cleanup_(strlist_done) struct strlist forms = {0};
+
+    cron_translate(value, &forms);
+    for (size_t i = 0; i < forms.count; i++) {
+        struct calendar calendar;
+        const bool needs_utc = calendar_parse(forms.items[i], &calendar) && meets_clock_change(&calendar);
+
+        strlist_take(to, xasprintf("%s%s", forms.items[i], needs_utc ? " UTC" : ""));
+    }
+}
+
 static int refuse_calendar(const struct notation *notation, const struct unit_option *option, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist forms = {0};
     _cleanup_(freep) char *advice = NULL;
 
-    cron_translate(option->value, &forms);
+    suggest_calendars(option->value, &forms);
     if (forms.count == 0)
         return err_set(err, -EINVAL,
                        "OnCalendar=%s is not a calendar expression: write one such as \"Mon 06:00\"; "
@@ -148,9 +169,7 @@ static void warn_of_calendar(const struct unit_option *option, const struct job_
             xasprintf("OnCalendar=%s never elapses unless the machine knows the time zone \"%s\"",
                       option->value, calendar.zone),
             xstrdup("write one from \"timedatectl list-timezones\""));
-    /* A timer that elapses every hour does so again soon. */
-    else if ((calendar.hours & CHANGE_HOURS) != 0 && calendar.hours != CALENDAR_ALL_HOURS &&
-             calendar.months != JANUARY &&
+    else if (meets_clock_change(&calendar) &&
              (calendar.zone[0] == '\0' || around->has_summer_time(calendar.zone)))
         unit_warnings_add(
             ret, option->line,

@@ -48,6 +48,8 @@ static void a_timer_that_never_elapses_is_refused(void **state)
         {"OnCalendar=Sun 05:00", NULL},
         {"OnCalendar=0 5 * * 0", "cron's syntax: write OnCalendar=Sun 05:00"},
         {"OnCalendar=0 5 1 * 0", "write OnCalendar=*-*-01 05:00 and OnCalendar=Sun 05:00"},
+        {"OnCalendar=0 3 * * *", "03:00 UTC"},
+        {"OnCalendar=0 3 1 * 0", "write OnCalendar=*-*-01 03:00 UTC and OnCalendar=Sun 03:00 UTC"},
         {"OnCalendar=25:00", "OnCalendar=25:00 is not a calendar expression"},
         {"OnCalendar=*:0/60", "not a calendar expression"},
         {"OnCalendar=no time", "not a calendar expression"},
