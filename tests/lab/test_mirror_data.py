@@ -172,7 +172,7 @@ def test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group(cluster: Cl
     ctl(cluster, "destroy", "--no-block", "files")
     ctl(cluster, "start", "--no-block", unit(cluster, "files"))
     ctl(cluster, "move", DB, "--mirror")
-    wait_until(lambda: f".fleet-move-{shared}-*" in problem(cluster, "old-data-kept"), 60, "the warning")
+    wait_until(lambda: f".fleet-move-{shared}-" in problem(cluster, "old-data-kept"), 60, "the warning")
     ctl(cluster, "clean", "--what=moved", "files", status=1, says="may be the only one")
 
     sh(mirror, "cp -a $0 /var/lib/files", f"/{slots(mirror, 'files')[shared].relative_to(mirror.root)}")

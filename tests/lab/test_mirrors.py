@@ -144,6 +144,7 @@ def test_a_home_that_is_cut_off_fails_over(cluster: Cluster) -> None:
     wait_until(lambda: problem(cluster, "old-data-kept"), 90, "the warning")
     last = ledger(home)[-1][1]
     [old] = home.root.glob("var/lib/private/.fleet-move-*-db/old")
+    assert f"/{old.parent.relative_to(home.root)}" in problem(cluster, "old-data-kept")
     assert (old / f"up{last}").exists() and not (home.root / "var/lib/private/db").exists()
     ctl(cluster, *CLEAN, says="deleted the old copy")
     wait_until(lambda: not problem(cluster, "old-data-kept"), 30, "the warning to end")

@@ -7,7 +7,12 @@
 #include "fleetd/scheduler/move/attempt.h"
 #include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/state.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/machine_names.h"
+#include "units/quadlet/quadlet.h"
+#include "units/xfleet.h"
+
+#define DEFAULT_VOLUME_ROOT "/var/lib/containers/storage/volumes/"
 
 static const char *describe(const struct registry_move *move)
 {
@@ -19,6 +24,53 @@ static const char *describe(const struct registry_move *move)
     return move_is_failover(move)
                ? "the data from before the failover, with the writes that the mirror lacked"
                : "the data that a kept copy has replaced";
+}
+
+/* Whether systemd keeps this state directory of the move's units below STATE_PRIVATE_ROOT. */
+static bool is_private(const struct registry *registry, const struct registry_move *move,
+                       const char *directory)
+{
+    for (size_t i = 0; i < move->group.units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, move->group.units.items[i]);
+        _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+        if (unit == NULL || !strlist_has(&unit->requirements->state.directories, directory))
+            continue;
+        file = registry_content_parse(unit->content);
+        return xfleet_is_true(unit_file_last(file, "Service", "DynamicUser"));
+    }
+    return false;
+}
+
+/* Adds the work directory (transfer/site.h) of one of the move's directories. */
+static void add_path(const struct registry *registry, const struct registry_move *move, const char *directory,
+                     struct strbuf *reason)
+{
+    const char *slash = strrchr(directory, '/'), *leaf = slash != NULL ? slash + 1 : directory;
+
+    if (str_has_prefix(directory, QUADLET_VOLUME_PREFIX))
+        strbuf_addf(reason, DEFAULT_VOLUME_ROOT ".fleet-move-%" PRIu64 "-%s (if Podman's volumes are there)",
+                    move_work_id(move), directory + strlen(QUADLET_VOLUME_PREFIX));
+    else
+        strbuf_addf(reason, "%s%.*s.fleet-move-%" PRIu64 "-%s",
+                    is_private(registry, move, directory) ? STATE_PRIVATE_ROOT : STATE_ROOT,
+                    (int)(leaf - directory), directory, move_work_id(move), leaf);
+}
+
+/* A reason is short, so only the first directory gets its path. */
+static void add_place(const struct registry *registry, const struct registry_move *move,
+                      struct strbuf *reason)
+{
+    const struct strlist *directories = &move->group.directories;
+
+    if (directories->count == 0) {
+        strbuf_addf(reason, ".fleet-move-%" PRIu64 "-*", move_work_id(move));
+        return;
+    }
+    add_path(registry, move, directories->items[0], reason);
+    if (directories->count > 1)
+        strbuf_addf(reason, " and in .fleet-move-%" PRIu64 "-* beside the unit's other data",
+                    move_work_id(move));
 }
 
 /* The newest one below 'id'; NULL: there is none. */
@@ -180,10 +232,10 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
         out->depends_on_time = true; /* Its machine may join again. */
     if (best == NULL || out == NULL)
         return best != NULL;
-    strbuf_addf(&reason,
-                "%s keeps %s, in .fleet-move-%" PRIu64
-                "-* beside the state directory or among Podman's volumes; ",
-                scheduler_hostname(scheduler, move_keeper(best)), describe(best), move_work_id(best));
+    strbuf_addf(&reason, "%s keeps %s, in ", scheduler_hostname(scheduler, move_keeper(best)),
+                describe(best));
+    add_place(scheduler->registry, best, &reason);
+    strbuf_add(&reason, "; ");
     advice = add_remedy(scheduler, unit, best, &reason, out);
     add_other_copies(scheduler, unit->name, best, &reason);
     finding = findings_add(out, PROBLEM_OLD_DATA_KEPT, "", strbuf_take(&reason));

@@ -751,8 +751,9 @@ static void test_the_warning_lists_all_that_clean_deletes(void **state)
     begin(AUTOMATIC);
     user_restores(1800000000000, 0);
     pass(2000);
-    assert_piece(problem(PROBLEM_OLD_DATA_KEPT),
-                 "host-a keeps the data that a restore has replaced, in .fleet-move-1800000000000");
+    assert_piece(
+        problem(PROBLEM_OLD_DATA_KEPT),
+        "host-a keeps the data that a restore has replaced, in /var/lib/.fleet-move-1800000000000-db; ");
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "fleetctl restore db.service --undo=1800000000000");
     assert_null(strstr(problem(PROBLEM_OLD_DATA_KEPT), "copies"));
 
@@ -779,6 +780,30 @@ static void test_the_warning_lists_all_that_clean_deletes(void **state)
         problem(PROBLEM_OLD_DATA_KEPT),
         "clean deletes all 8 copies (to list them: fleetctl clean --what=moved --dry-run db.service); "));
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "--undo=1800000000007");
+}
+
+static void test_the_warning_has_the_path_of_the_copy(void **state)
+{
+    /* The options, and the texts before and after the copy's ID. */
+    static const char *const rows[][3] = {
+        {"DynamicUser=yes", "in /var/lib/private/.fleet-move-", "-db; "},
+        {"StateDirectory=\nStateDirectory=shop/db", "in /var/lib/shop/.fleet-move-", "-db; "},
+        {"StateDirectory=log", "-db and in .fleet-move-", "-* beside the unit's other data; "},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *text = xasprintf(AUTOMATIC "[Service]\n%s\n", rows[i][0]), *place = NULL;
+
+        if (i > 0)
+            world_done(w);
+        begin(text);
+        home_dies(false);
+        pass(LOST_MS);
+        opens_session(w, "a");
+        pass(30000);
+        place = xasprintf("%s%" PRIu64 "%s", rows[i][1], last_move()->id, rows[i][2]);
+        assert_piece(problem(PROBLEM_OLD_DATA_KEPT), place);
+    }
 }
 
 static void test_a_copy_on_a_lost_machine_is_not_for_clean(void **state)
@@ -1033,6 +1058,7 @@ int main(void)
         TEST(test_a_restore_keeps_the_mirror_and_outdates_its_copy),
         TEST(test_no_failover_undoes_a_restore),
         TEST(test_the_warning_lists_all_that_clean_deletes),
+        TEST(test_the_warning_has_the_path_of_the_copy),
         TEST(test_a_copy_on_a_lost_machine_is_not_for_clean),
         TEST(test_the_mirror_of_a_stopped_unit_stays_beside_a_timer),
         TEST(test_data_that_returns_just_before_the_start_keeps_its_mirror),
