@@ -67,6 +67,24 @@ static const char *describe_copy(const json_t *move)
                                          : "the copy that a move has left";
 }
 
+/* Scripts read the line of the result, so the name of a deleted copy has a line of its own. */
+static void print_copy(const struct ctl *ctl, const char *unit, const json_t *move, const char *from,
+                       const char *data)
+{
+    _cleanup_(freep) char *name = xasprintf(".fleet-move-%" JSON_INTEGER_FORMAT "-*",
+                                            ctl_api_number(move, "restoreID") ?: ctl_api_number(move, "id"));
+
+    if (ctl->options.dry_run) {
+        print_line("Would delete %s on %s, with %s: %s", name, from, data, describe_copy(move));
+    } else if (move_is_kind(move, "restore-point")) {
+        print_line("Unit %s cleaned on %s: deleted the restore point of %s", unit, from, data);
+    } else {
+        print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
+        fflush(stdout);
+        print_error("That was %s: %s", name, describe_copy(move));
+    }
+}
+
 int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force)
 {
     _cleanup_(json_decrefp) json_t *reply = NULL;
@@ -91,14 +109,7 @@ int clean_copy(struct ctl *ctl, const char *unit, const json_t *move, bool force
     if (reason[0] != '\0')
         return ctl_error("An old copy of %s may be left on %s, and fleet %s: %s", data, from,
                          ctl->options.dry_run ? "would forget it" : "has forgotten it now", reason);
-    if (ctl->options.dry_run)
-        print_line("Would delete .fleet-move-%" JSON_INTEGER_FORMAT "-* on %s, with %s: %s",
-                   ctl_api_number(move, "restoreID") ?: ctl_api_number(move, "id"), from, data,
-                   describe_copy(move));
-    else if (move_is_kind(move, "restore-point"))
-        print_line("Unit %s cleaned on %s: deleted the restore point of %s", unit, from, data);
-    else
-        print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
+    print_copy(ctl, unit, move, from, data);
     return CTL_EXIT_DONE;
 }
 

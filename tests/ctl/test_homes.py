@@ -72,6 +72,15 @@ def test_a_dry_run_of_clean_lists_each_copy_once(b: Bench) -> None:
     assert not deletions(b)
 
 
+def test_clean_says_which_copy_it_has_deleted(b: Bench) -> None:
+    b.fake.on("GET", "/moves", json={"moves": [RESTORE, RESTORE | {"id": 9, "kind": "failover", "restoreID": None}]})
+    b.fake.on("POST", "/clean-moved", json={})
+    said = b.expect(["clean", "--what=moved", "db"], 0, None, [
+        ".fleet-move-1800000000001-*: the data that a restore has replaced\n",
+        ".fleet-move-9-*: the data from before a failover\n"])
+    assert said[1].count(": deleted the old copy of /var/lib/db\n") == 2, said
+
+
 def test_a_person_deletes_data_without_a_record_only_by_force(b: Bench) -> None:
     def expect(arguments: list[str], *parts: str) -> None:
         with Terminal(b, "clean", "--what=moved", *arguments, columns=300) as terminal:

@@ -244,7 +244,8 @@ def test_clean_frees_the_failed_data_and_keeps_the_way_back(b: Bench) -> None:
         b.clean()
         has_shop(b)
         has_copies(b)
-        b.expect(["clean", f"--what={what}", argument], 0, None if ids else "No failed release has left data of blog/\n", "")
+        b.expect(["clean", f"--what={what}", argument], 0, None if ids else "No failed release has left data of blog/\n",
+                 ["That was"] if ids else "")
         assert cleaned(b) == ids, (what, argument)
 
 

@@ -68,6 +68,7 @@ VARIABLE = [
     (r"\b\w{3} [ \d]\d \d\d:\d\d:\d\d", "TIME"),
     (r"\b[0-9a-f]{7,}\b", "ID"),
     (r"\b(change|index|term) \d+", "POSITION"),
+    (r"(?<=\.fleet-move-)\d+", "ID"),
     (r"@\d+(?=\.service (active on|moves from))", "@N"),  # Which replica moves depends on the choice of hosts.
     (r"(?<=ed on )node\d(, node\d)+", "HOST"),  # Replicas may share a host.
     (r"\bnode\d\b", "HOST"),
