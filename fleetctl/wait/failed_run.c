@@ -7,9 +7,11 @@
 #include <syslog.h>
 
 #include "base/alloc.h"
+#include "base/name_set.h"
 #include "fleetctl/output/journal_line.h"
 
 #define SEARCHED_LINES 200
+#define BESIDE_LINES   1000 /* The old copy has the visitors, and may log each request. */
 #define RESPONSES_MAX  16
 #define ANSWER_MS      15000
 #define LATE_USEC                                                                             \
@@ -75,6 +77,29 @@ json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machin
         if (streq(ctl_api_text(entry, "JOB_TYPE"), "stop") && journal_line_usec(entry) < failed_usec)
             return NULL; /* The old revision has failed while it was stopped. */
         json_array_append(own, (json_t *)entry);
+    }
+    return json_array_size(own) > 0 ? TAKE_PTR(own) : NULL;
+}
+
+json_t *failed_run_new_entries(struct ctl *ctl, const char *unit, const char *machine_id,
+                               json_int_t since_usec, json_int_t until_usec)
+{
+    _cleanup_(json_decrefp) json_t *earlier = NULL, *entries = NULL, *own = json_array();
+    _cleanup_(name_set_done) struct name_set old_runs = {0};
+
+    if (since_usec <= 0)
+        return NULL;
+    earlier = search(ctl, unit, machine_id, json_pack("{s:I}", "untilUsec", since_usec));
+    JSON_FOREACH (entry, earlier)
+        name_set_add(&old_runs, invocation_of(entry));
+    entries = search(ctl, unit, machine_id,
+                     json_pack("{s:i, s:I, s:o*}", "lines", BESIDE_LINES, "sinceUsec", since_usec,
+                               "untilUsec", until_usec > 0 ? json_integer(until_usec) : NULL));
+    JSON_FOREACH (entry, entries) {
+        const char *run = invocation_of(entry);
+
+        if (run[0] != '\0' ? !name_set_has(&old_runs, run) : json_array_size(own) > 0)
+            json_array_append(own, (json_t *)entry);
     }
     return json_array_size(own) > 0 ? TAKE_PTR(own) : NULL;
 }

@@ -72,7 +72,8 @@ void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *ma
     const json_int_t since_usec = ctl_api_number(revision, "created") * 1000,
                      until_usec = ctl_api_number(revision, "decided") * 1000;
     _cleanup_(json_decrefp) json_t *entries =
-        failed_run_entries(ctl, unit, machine_id, since_usec, until_usec);
+        failed_run_entries(ctl, unit, machine_id, since_usec, until_usec)
+            ?: failed_run_new_entries(ctl, unit, machine_id, since_usec, until_usec);
 
     print_heading(ctl, unit, machine_id);
     journal_view_print(entries, LINES);

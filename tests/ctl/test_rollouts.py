@@ -68,6 +68,26 @@ def test_the_failed_run_is_found_in_a_long_journal(b: Bench) -> None:
     assert [request[3].get("cursor") for request in b.fake.requests("POST", "/journals")] == [None, None, "c"]
 
 
+def test_the_log_of_a_copy_that_has_not_exited_lacks_the_old_copy(b: Bench) -> None:
+    def line(run: str) -> Json:
+        return {"__REALTIME_TIMESTAMP": "1", "_SYSTEMD_INVOCATION_ID": run, "MESSAGE": f"the {run} copy"}
+
+    def search(body: Json) -> Json:
+        entries = [line("new"), *[line("old")] * 20] if "sinceUsec" in body else [line("old")]
+        return {"entries": [] if "priorities" in body else entries, "machines": [HERE], "more": False}
+
+    cases: list[Json] = [{}, {"units": [{"name": "web@1.service", "state": "failed"}]}]
+    for more in cases:
+        b.fake.reset()
+        applies(b, WEB, 5)
+        has_journal(b, "web@1.service", "the old copy")
+        b.fake.on("POST", "/journals", call=search)
+        b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 5, "paused", reason="500", failed=failed("web@1.service"))
+                  | {"created": 1000} | more)
+        said = b.expect(["apply", WEB], 1, ["the new copy\n"], None)
+        assert "the old copy" not in said[1], said
+
+
 def test_a_restart_continues_a_rollout(b: Bench) -> None:
     applies(b, WEB, 5)
     b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": [rollout(WEB, 5, "replaced")]})
