@@ -45,21 +45,33 @@ static bool is_same_service(const char *unit, const char *other)
     return a != NULL && b != NULL && streq(a, b);
 }
 
+/* The owner of a URL that a copy (apply --as) wants is usually its original, which must keep that URL. */
+static int refuse_taken(const struct published_url *url, const char *owner, bool is_copy, struct err *err)
+{
+    _cleanup_(freep) char *text = published_url_text(url);
+
+    if (is_copy)
+        return err_set(err, -EINVAL, "Publish=%s: it is taken by %s; give the copy its own %s", text, owner,
+                       url->entry_port != 0 ? "port" : "name");
+    return err_set(err, -EINVAL, "Publish=%s: it is taken by %s; choose another %s, or remove it there", text,
+                   owner, url->entry_port != 0 ? "port" : "name or path");
+}
+
 /* Adds all URLs, also after an error. */
-static int claim(struct owners *owners, const char *unit, const struct publish_rules *rules, struct err *err)
+static int claim(struct owners *owners, const char *unit, const struct publish_rules *rules, bool is_copy,
+                 struct err *err)
 {
     int r = 0;
 
     for (size_t i = 0; i < rules->count; i++) {
         const struct published_url *url = &rules->urls[i];
-        _cleanup_(freep) char *place = published_url_place(url), *text = published_url_text(url);
+        _cleanup_(freep) char *place = published_url_place(url);
         struct owner *owner = NAME_MAP_ENSURE(&owners->by_place, place, struct owner);
 
         if (owner->unit == NULL)
             owner->unit = unit;
         else if (r == 0 && !is_same_service(unit, owner->unit))
-            r = err_set(err, -EINVAL, "Publish=%s: it is taken by %s; choose another %s, or remove it there",
-                        text, owner->unit, url->entry_port != 0 ? "port" : "name or path");
+            r = refuse_taken(url, owner->unit, is_copy, err);
         if (!owner->has_scheme[url->is_https]) {
             owners->url_count++;
             owners->table_size += LINE_BYTES + strlen(place) + strlen(unit) + strlen(url->redirect ?: "");
@@ -95,7 +107,7 @@ static void claim_stored(struct owners *owners, const struct unit_changes *chang
             const struct registry_unit *unit = registry_history_owner(changes->registry, instance);
 
             if (name_set_add(&seen, unit->name) && changes_leave_file(changes, unit))
-                claim(owners, unit->name, &registry_wanted_requirements(unit)->publish, NULL);
+                claim(owners, unit->name, &registry_wanted_requirements(unit)->publish, false, NULL);
         }
 }
 
@@ -189,7 +201,7 @@ int check_urls(struct unit_changes *changes, struct unit_change **culprit, struc
                         "Publish= needs the name of your credential " CREDENTIAL_ROUTES
                         " for the route table; store the value under another name, and remove this one");
         if (r >= 0)
-            r = claim(&owners, change->name, &change->requirements->publish, err);
+            r = claim(&owners, change->name, &change->requirements->publish, change->is_prefixed, err);
         *culprit = change;
         if (r < 0)
             return r;
