@@ -146,7 +146,7 @@ static json_t *release_json(const struct api_request *request, const struct regi
 
     registry_set_key(release->set, id);
     list = registry_releases(api_registry(request), id);
-    undo = release_undone_by(list, release);
+    undo = release_undone_by(api_registry(request), list, release);
     http_json_set_text_or_empty(json, "application", id);
     http_json_set_text_or_empty(json, "applicationName", name);
     http_json_set_count(json, "number", release->number);

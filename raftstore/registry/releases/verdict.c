@@ -142,7 +142,22 @@ unsigned release_restored_by(const struct registry *registry, const struct relea
     return returns_to;
 }
 
-const struct registry_release *release_undone_by(const struct release_list *list,
+/* Whether the leader's rollback of the release has left nothing for this later one. */
+static bool was_back_before(const struct registry *registry, const struct registry_release *release,
+                            const struct registry_release *rollback)
+{
+    if (rollback->undoes == release->number ||
+        release_judge(registry, release).verdict != VERDICT_ROLLED_BACK)
+        return false;
+    NAME_MAP_FOREACH (struct release_unit, entry, &release->units)
+        if (name_map_get(&rollback->units, name_map_name(entry)) != NULL &&
+            judge_unit(registry, release, entry).verdict != VERDICT_ROLLED_BACK)
+            return false;
+    return true;
+}
+
+const struct registry_release *release_undone_by(const struct registry *registry,
+                                                 const struct release_list *list,
                                                  const struct registry_release *release)
 {
     const struct registry_release *newest = release_list_newest(list),
@@ -154,6 +169,6 @@ const struct registry_release *release_undone_by(const struct release_list *list
         return NULL;
     for (const struct registry_release *later = release + 1; later <= newest; later++)
         if (later->kind == RELEASE_UNDO && later->returns_to < release->number)
-            return later;
+            return was_back_before(registry, release, later) ? NULL : later;
     return NULL;
 }

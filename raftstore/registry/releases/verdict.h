@@ -42,6 +42,8 @@ const struct registry_release *release_in_effect(const struct release_list *list
 unsigned release_restored_by(const struct registry *registry, const struct release_list *list,
                              unsigned undoes, unsigned returns_to);
 
-/* The rollback of the application that has undone the release; NULL: the release is in effect. */
-const struct registry_release *release_undone_by(const struct release_list *list,
+/* The rollback of the application that has undone the release; NULL: the release is in effect, or the leader
+ * had rolled it back before. */
+const struct registry_release *release_undone_by(const struct registry *registry,
+                                                 const struct release_list *list,
                                                  const struct registry_release *release);

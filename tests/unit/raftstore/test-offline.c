@@ -1351,7 +1351,7 @@ static void check_recorded_releases(const struct registry *registry)
     assert_string_equal(cart->login, "root");
     assert_string_equal(cart->commit, "0123456789abcdef0123456789abcdef01234567");
     assert_string_equal(cart->message, "cart");
-    assert_int_equal(release_undone_by(list, release_list_find(list, 4))->number, 5);
+    assert_int_equal(release_undone_by(registry, list, release_list_find(list, 4))->number, 5);
     assert_int_equal(undo_choose(registry, list, 0, &undo, NULL), 0);
     assert_int_equal(undo.undoes, 2);
 

@@ -396,6 +396,12 @@ static void test_verdicts(void **state)
         {"apply a1; apply a2; restart a; fail a", "done done"},
         {"apply a1; apply a2; apply a3; undo; undo", "done done<5 done<4 done done"},
         {"apply a1; apply a2; undo; undo 2", "done done done done"},
+        {"apply a1; begin a2; auto a; done a; apply a3; undo 1", "done rolled-back done<4 done"},
+        {"apply a1; apply a2; begin a3; auto a; done a; apply a4; undo; undo",
+         "done done<6 rolled-back done<5 done done"},
+        {"apply a1 b1; begin a2 b2; done b; auto a; done a; undo", "done rolled-back<3 done"},
+        {"apply a1 b1; begin a2 b2; done b; auto a; done a; apply a3; undo 1",
+         "done rolled-back<4 done<4 done"},
         {"apply a1 b1; apply -b; destroy -a; apply a2", "done"},
         {"apply a1 b1; apply b2; destroy -b", "unknown unknown"},
         {"apply a1; begin a2; apply a3; upgrade", "done replaced done"},
@@ -409,8 +415,8 @@ static void test_verdicts(void **state)
 
         for (const struct registry_release *at = list->items; at < list->items + list->count; at++) {
             strbuf_addf(&text, " %s", release_verdict_to_string(release_judge(registry, at).verdict));
-            if (release_undone_by(list, at) != NULL)
-                strbuf_addf(&text, "<%u", release_undone_by(list, at)->number);
+            if (release_undone_by(registry, list, at) != NULL)
+                strbuf_addf(&text, "<%u", release_undone_by(registry, list, at)->number);
         }
         verdicts = strbuf_take(&text);
         if (!streq(verdicts + 1, cases[i][1]))
