@@ -11,7 +11,8 @@
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/restore_points/points.h"
 
-/* Each unit of a release may ask for advice, and the check looks at all of them. */
+/* Each unit of a release may ask for advice, and the check looks at all of them. The rollback of a larger
+ * release is not advised, because it may be refused. */
 #define CHECKED_UNITS_MAX 256u
 
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -59,9 +60,7 @@ char *release_rollback_argument(const struct registry *registry, const struct re
     if (entry == NULL || newest->kind == RELEASE_UNDO ||
         undo_unit_of(registry, newest, entry).fate != UNDO_GOES_BACK)
         return xstrdup(unit->name);
-    if ((registry_is_compose_service(registry, unit) ||
-         name_map_count(&newest->units) <= CHECKED_UNITS_MAX) &&
-        undo_is_refused(registry, newest))
+    if (name_map_count(&newest->units) > CHECKED_UNITS_MAX || undo_is_refused(registry, newest))
         return xstrdup(unit->name);
     return release_application_argument(registry, newest);
 }

@@ -8,7 +8,8 @@
 char *release_application_argument(const struct registry *registry, const struct registry_release *release);
 
 /* What takes the unit's newest file back: its application, if that file came with the newest release, and
- * otherwise the unit's name. The rollback of the application would then undo something else. */
+ * otherwise the unit's name. The rollback of the application would then undo something else. It is also the
+ * unit's name unless that rollback is known to pass. */
 char *release_rollback_argument(const struct registry *registry, const struct registry_unit *unit);
 
 /* If the unit's data may be why its rollout fails: the command that takes the data back. Otherwise NULL. The

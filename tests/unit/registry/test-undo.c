@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "protocol/message.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/revision_ranks.h"
@@ -49,7 +50,7 @@ static void set_level(struct registry *registry, unsigned level)
 /* ---- stories ----
  *
  * A story has commands between semicolons. A unit is a letter, and "a2" is unit a with its second file. The
- * unit j is a job, and t the service of a timer.
+ * unit j is a job, and t the service of a timer. A word that begins with u is a unit's whole name.
  *
  *      apply a2 -b     changes a, and prunes b; its rollouts succeed
  *      begin a2        the same, but the rollouts run on
@@ -118,7 +119,8 @@ static void fill_change(const char *verb, const char *word, struct strlist *text
     char *text;
 
     change->destroy = word[0] == '-';
-    change->name = keep(texts, xasprintf("%c.service", word[change->destroy]));
+    change->name = keep(texts, word[0] == 'u' ? xasprintf("%s.service", word)
+                                              : xasprintf("%c.service", word[change->destroy]));
     change->restart = streq(verb, "restart");
     change->roll = !change->destroy && word[0] != 'j';
     if (change->destroy || change->restart)
@@ -424,6 +426,29 @@ static void test_verdicts(void **state)
     }
 }
 
+/* The first file of c has failed, so the rollback of the second release is refused. */
+static void test_the_advice_is_not_refused_at_any_size(void **state)
+{
+    static const unsigned further_counts[] = {0, 254, 255};
+
+    for (size_t i = 0; i < ARRAY_SIZE(further_counts); i++) {
+        _cleanup_(registry_freep) struct registry *registry = tell("begin a1 c1; done a; fail c; part a2 c2");
+        const struct release_list *list;
+        _cleanup_(freep) char *argument = NULL;
+
+        for (unsigned n = 0; n < further_counts[i]; n++) {
+            _cleanup_(freep) char *command = xasprintf("part u-%u", n);
+
+            run_command(registry, command);
+        }
+        list = registry_releases(registry, SHOP_ID);
+        assert_int_equal(name_map_count(&release_list_newest(list)->units), further_counts[i] + 2);
+        assert_true(undo_is_refused(registry, release_list_newest(list)));
+        argument = release_rollback_argument(registry, registry_unit(registry, "a.service"));
+        assert_string_equal(argument, "a.service");
+    }
+}
+
 static void test_the_record_follows_its_application(void **state)
 {
     _cleanup_(registry_freep) struct registry *registry = tell("apply a1 b1; apply a2; apply c1 -a -b");
@@ -497,6 +522,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_choices),
         cmocka_unit_test(test_verdicts),
+        cmocka_unit_test(test_the_advice_is_not_refused_at_any_size),
         cmocka_unit_test(test_a_low_disk_spares_what_the_rollback_chooses),
         cmocka_unit_test(test_the_record_follows_its_application),
         cmocka_unit_test(test_the_record_is_bounded),
