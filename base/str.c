@@ -210,6 +210,17 @@ void strlist_add_split(struct strlist *l, const char *s, char separator)
     }
 }
 
+char *strlist_join_first(const struct strlist *l, size_t max)
+{
+    struct strbuf text = {0};
+
+    for (size_t i = 0; i < l->count && i < max; i++)
+        strbuf_addf(&text, "%s%s", i > 0 ? ", " : "", l->items[i]);
+    if (l->count > max)
+        strbuf_addf(&text, " and %zu more", l->count - max);
+    return strbuf_take(&text);
+}
+
 char *strlist_join(const struct strlist *l, const char *separator)
 {
     struct strbuf text = {0};

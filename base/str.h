@@ -62,3 +62,5 @@ void strlist_done(struct strlist *l);
 void strlist_add_split(struct strlist *l, const char *s, char separator);
 /* The items with 'separator' between them. The caller owns the text. */
 char *strlist_join(const struct strlist *l, const char *separator);
+/* "a, b and 3 more", with the first 'max' items. Never NULL. The caller owns it. */
+char *strlist_join_first(const struct strlist *l, size_t max);

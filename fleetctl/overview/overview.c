@@ -16,18 +16,6 @@
 #define ROWS_MAX        10  /* For one list. */
 #define RESTART_SHOWN_S 600 /* How long a restart by Restart= is listed. */
 
-/* Returns "host1, host2 and 3 more". */
-static char *join(const struct strlist *names)
-{
-    struct strbuf text = {0};
-
-    for (size_t i = 0; i < names->count && i < ROWS_MAX; i++)
-        strbuf_addf(&text, "%s%s", i > 0 ? ", " : "", names->items[i]);
-    if (names->count > ROWS_MAX)
-        strbuf_addf(&text, " and %zu more", names->count - ROWS_MAX);
-    return strbuf_take(&text);
-}
-
 static void print_rows(const char *label, const struct strlist *rows, size_t max)
 {
     for (size_t i = 0; i < rows->count && i < max; i++)
@@ -85,7 +73,7 @@ static void print_machines(const struct overview *o)
         _cleanup_(freep) char *joined = NULL;
 
         find_machines(o, machine_words[i], &names);
-        joined = join(&names);
+        joined = strlist_join_first(&names, ROWS_MAX);
         if (names.count > 0)
             strbuf_addf(&line, ", %zu %s (%s)", names.count, machine_words[i], joined);
     }
@@ -140,7 +128,7 @@ static struct voters find_voters(const struct overview *o)
 static void print_voters(const struct ctl *ctl, const struct overview *o)
 {
     _cleanup_(voters_done) struct voters voters = find_voters(o);
-    _cleanup_(freep) char *silent = join(&voters.silent);
+    _cleanup_(freep) char *silent = strlist_join_first(&voters.silent, ROWS_MAX);
     _cleanup_(strbuf_done) struct strbuf line = {0};
     const size_t quorum = voters.count / 2 + 1, present = voters.count - voters.silent.count;
 
@@ -378,7 +366,7 @@ static void print_applications(struct ctl *ctl)
         }
     if (example == NULL)
         return;
-    joined = join(&names);
+    joined = strlist_join_first(&names, ROWS_MAX);
     print_line("       Apps: %s", joined);
     print_line("%13sfor URLs, release and data: fleetctl status %s/", "", example);
 }

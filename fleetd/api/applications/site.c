@@ -73,17 +73,11 @@ static void choose_try(const json_t *url, struct strlist *idle)
 /* The caller owns the text. */
 static char *explain(struct judgment judgment, const struct strlist *idle)
 {
-    struct strbuf text = {0};
+    _cleanup_(freep) char *hosts = strlist_join_first(idle, HOSTS_NAMED_MAX);
 
     if (judgment.verdict != URL_UP || idle->count == 0)
         return xstrdup(judgment.why);
-    for (size_t i = 0; i < idle->count && i < HOSTS_NAMED_MAX; i++)
-        strbuf_addf(&text, "%s %s", i == 0 ? "not served by" : ",", idle->items[i]);
-    if (idle->count > HOSTS_NAMED_MAX)
-        strbuf_addf(&text, " and %zu more", idle->count - HOSTS_NAMED_MAX);
-    if (judgment.why[0] != '\0')
-        strbuf_addf(&text, "; %s", judgment.why);
-    return strbuf_take(&text);
+    return xasprintf("not served by %s%s%s", hosts, judgment.why[0] != '\0' ? "; " : "", judgment.why);
 }
 
 static struct judgment judge_url(const json_t *url)

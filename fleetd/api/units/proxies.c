@@ -119,16 +119,14 @@ static bool is_lost_entry_host(const struct api_request *request, const struct r
 
 char *proxies_name_lost(const struct api_request *request)
 {
-    size_t count, lost = 0;
+    size_t count;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
-    struct strbuf names = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
 
     for (size_t i = 0; i < count; i++)
-        if (is_lost_entry_host(request, machines[i]) && lost++ < LOST_NAMES_MAX)
-            strbuf_addf(&names, "%s%s", lost > 1 ? ", " : "", machines[i]->hostname);
-    if (lost > LOST_NAMES_MAX)
-        strbuf_addf(&names, " and %zu more", lost - LOST_NAMES_MAX);
-    return names.text;
+        if (is_lost_entry_host(request, machines[i]))
+            strlist_add(&names, machines[i]->hostname);
+    return names.count > 0 ? strlist_join_first(&names, LOST_NAMES_MAX) : NULL;
 }
 
 static bool is_idle_entry_host(const struct api_request *request, const struct registry_machine *machine,

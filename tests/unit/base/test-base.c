@@ -522,9 +522,25 @@ static void test_only_equal_texts_are_shared(void **state)
     shared_texts_release(swapped[0]);
 }
 
+static void test_a_long_list_is_counted(void **state)
+{
+    static const char *const rows[][2] = {
+        {"", ""}, {"a", "a"}, {"a b", "a, b"}, {"a b c d e", "a, b and 3 more"}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(strlist_done) struct strlist list = {0};
+        _cleanup_(freep) char *text = NULL;
+
+        strlist_add_split(&list, rows[i][0], ' ');
+        text = strlist_join_first(&list, 2);
+        assert_string_equal(text, rows[i][1]);
+    }
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_long_list_is_counted),
         cmocka_unit_test(test_duration_refuses),
         cmocka_unit_test(test_duration_values),
         cmocka_unit_test(test_duration_format),
