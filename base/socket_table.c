@@ -3,9 +3,13 @@
 
 #include "base/socket_table.h"
 
+#include <inttypes.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
 
 /* An address consists of one or four numbers in the host's byte order. */
 static struct in6_addr read_address(const char *digits)
@@ -43,4 +47,19 @@ bool socket_row_is_loopback(const struct socket_row *row)
 {
     return IN6_IS_ADDR_LOOPBACK(&row->address) ||
            (IN6_IS_ADDR_V4MAPPED(&row->address) && row->address.s6_addr[12] == IN_LOOPBACKNET);
+}
+
+void socket_table_add_listeners(pid_t pid, struct strlist *to)
+{
+    static const char *const names[] = {"tcp", "tcp6"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        _cleanup_(freep) char *path = xasprintf("/proc/%d/net/%s", (int)pid, names[i]);
+        _cleanup_(fclosep) FILE *table = fopen(path, "re");
+        struct socket_row row;
+
+        while (socket_table_next(table, &row) && row.listens)
+            if (!socket_row_is_loopback(&row))
+                strlist_take(to, xasprintf("socket:[%" PRIu64 "]", row.inode));
+    }
 }

@@ -6,6 +6,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/types.h>
+
+#include "base/str.h"
 
 struct socket_row {
     struct in6_addr address; /* The local one. An IPv4 address is a mapped one. */
@@ -19,3 +22,7 @@ bool socket_table_next(FILE *table, struct socket_row *ret);
 
 /* Whether only the socket's own host or container can reach it. */
 bool socket_row_is_loopback(const struct socket_row *row);
+
+/* Adds each TCP socket that listens beyond localhost in the network of this process. Its name is the target
+ * of its link in /proc/PID/fd: "socket:[4711]". */
+void socket_table_add_listeners(pid_t pid, struct strlist *to);

@@ -252,18 +252,6 @@ static bool lives_until(const struct container *c, uint64_t end_ms)
 
 /* ---- its sockets ---- */
 
-/* Adds the sockets of the process's table that listen beyond localhost. */
-static void add_listeners(uint64_t pid, const char *name, struct strlist *sockets)
-{
-    _cleanup_(freep) char *path = xasprintf("/proc/%u/net/%s", (unsigned)pid, name);
-    _cleanup_(fclosep) FILE *table = fopen(path, "re");
-    struct socket_row row;
-
-    while (socket_table_next(table, &row) && row.listens)
-        if (!socket_row_is_loopback(&row))
-            strlist_take(sockets, xasprintf("socket:[%" PRIu64 "]", row.inode));
-}
-
 /* A container in a pod or in the host's network still has its own mount namespace. 0: there is no such
  * process. */
 static ino_t namespace_of(uint64_t pid)
@@ -296,8 +284,7 @@ static bool listens(const struct container *c)
     _cleanup_(closedirp) DIR *proc = NULL;
     const ino_t own = namespace_of(c->pid);
 
-    add_listeners(c->pid, "tcp", &sockets);
-    add_listeners(c->pid, "tcp6", &sockets);
+    socket_table_add_listeners((pid_t)c->pid, &sockets);
     proc = sockets.count > 0 && own != 0 ? opendir("/proc") : NULL;
     DIRECTORY_FOREACH (entry, proc)
         if (namespace_of(strtoull(entry->d_name, NULL, 10)) == own && holds_any(entry->d_name, &sockets))

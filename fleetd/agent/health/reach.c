@@ -134,16 +134,8 @@ const char *reach_udp(const char *address, unsigned port)
 
 bool reach_any_tcp(pid_t pid)
 {
-    static const char *const names[] = {"tcp", "tcp6"};
-    struct socket_row row;
+    _cleanup_(strlist_done) struct strlist sockets = {0};
 
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        _cleanup_(freep) char *path = xasprintf("/proc/%d/net/%s", (int)pid, names[i]);
-        _cleanup_(fclosep) FILE *table = fopen(path, "re");
-
-        while (socket_table_next(table, &row) && row.listens)
-            if (!socket_row_is_loopback(&row))
-                return true;
-    }
-    return false;
+    socket_table_add_listeners(pid, &sockets);
+    return sockets.count > 0;
 }

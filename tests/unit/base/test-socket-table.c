@@ -65,11 +65,36 @@ static void test_the_kernel_lists_a_listener(void **state)
     assert_int_equal(row.port, ntohs(address.sin_port));
 }
 
+static void test_only_listeners_beyond_localhost_are_added(void **state)
+{
+    static const struct {
+        in_addr_t address;
+        bool listens, is_added;
+    } rows[] = {{INADDR_ANY, true, true}, {INADDR_ANY, false, false}, {INADDR_LOOPBACK, true, false}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(rows[i].address)};
+        _cleanup_(closep) int fd = socket(AF_INET, SOCK_STREAM, 0);
+        _cleanup_(strlist_done) struct strlist sockets = {0};
+        _cleanup_(freep) char *name = NULL;
+        struct stat st;
+
+        assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof address), 0);
+        if (rows[i].listens)
+            assert_int_equal(listen(fd, 1), 0);
+        assert_int_equal(fstat(fd, &st), 0);
+        name = xasprintf("socket:[%ju]", (uintmax_t)st.st_ino);
+        socket_table_add_listeners(getpid(), &sockets);
+        assert_int_equal(strlist_has(&sockets, name), rows[i].is_added);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_localhost_is_loopback),
         cmocka_unit_test(test_the_kernel_lists_a_listener),
+        cmocka_unit_test(test_only_listeners_beyond_localhost_are_added),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
