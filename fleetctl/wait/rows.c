@@ -17,6 +17,7 @@
 #define TEXT_MAX    1000u /* Bytes of a step or an outcome. */
 #define TIME_WIDTH  4u    /* "999s" */
 #define CUT_MARK    "..."
+#define CAUSE_WIDTH 20u /* The end of a long step, if the line has three times that width. */
 #define COLOR_RED   "\033[31m"
 #define COLOR_GREEN "\033[32m"
 #define COLOR_OFF   "\033[0m"
@@ -133,6 +134,21 @@ static char *cut(const char *text, size_t width)
     return xasprintf("%.*s%s", (int)(end - text), text, mark);
 }
 
+/* A step ends with its cause, such as the status of a URL. So its row loses the middle. */
+static char *cut_waiting(const char *text, size_t width)
+{
+    _cleanup_(freep) char *start = NULL;
+    const char *cause = text;
+    uint32_t rune;
+
+    if (text_width(text) <= width || width / 3 < CAUSE_WIDTH)
+        return cut(text, width);
+    for (size_t left = text_width(text); left > CAUSE_WIDTH; left--)
+        cause += utf8_rune(cause, cause + strlen(cause), &rune);
+    start = cut(text, width - CAUSE_WIDTH);
+    return xasprintf("%s%s", start, cause);
+}
+
 static const char *color_of(const struct row *row)
 {
     if (row->state == ROW_FAILED)
@@ -161,7 +177,7 @@ static char *render_row(const struct shown_row *shown, size_t title_width, bool 
     if (has_times)
         strbuf_addf(&whole, " %*s", (int)TIME_WIDTH, time);
     strbuf_addf(&whole, "  %s", waits ? (row->step ?: "waiting") : row->outcome);
-    line = cut(whole.text, line_width(screen));
+    line = waits ? cut_waiting(whole.text, line_width(screen)) : cut(whole.text, line_width(screen));
     return color != NULL ? xasprintf("%s%s" COLOR_OFF, color, line) : TAKE_PTR(line);
 }
 

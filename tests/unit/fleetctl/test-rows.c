@@ -88,7 +88,7 @@ static void the_lines_fit_each_terminal(void **state)
 {
     _cleanup_(rows_done) struct rows rows = shop();
 
-    for (size_t columns = 1; columns < 60; columns++)
+    for (size_t columns = 1; columns < 70; columns++)
         for (size_t height = 1; height < 7; height++) {
             _cleanup_(strlist_done) struct strlist lines = {0};
 
@@ -97,6 +97,18 @@ static void the_lines_fit_each_terminal(void **state)
             for (size_t i = 0; i < lines.count; i++)
                 assert_true(text_width(lines.items[i]) < columns);
         }
+}
+
+static void a_long_step_keeps_its_cause(void **state)
+{
+    _cleanup_(rows_done) struct rows rows = {.application = xstrdup("shop")};
+    _cleanup_(strlist_done) struct strlist lines = {0};
+
+    rows_wait(&rows, "shop-web.service",
+              "preparing: at the new copy, https://www.example.com/größer/größe responds with 500");
+    rows_render(&rows, NOW_MS, &(struct rows_screen){.columns = 80}, &lines);
+    assert_string_equal(lines.items[0],
+                        "web  14s  preparing: at the new copy, https://www.exampl...ße responds with 500");
 }
 
 static void a_log_gets_a_line_for_a_wait_that_lasts(void **state)
@@ -145,12 +157,12 @@ static void many_waits_are_counted(void **state)
 
 int main(void)
 {
-    struct CMUnitTest tests[ARRAY_SIZE(views) + 3] = {
-        cmocka_unit_test(the_lines_fit_each_terminal),
+    struct CMUnitTest tests[ARRAY_SIZE(views) + 4] = {
+        cmocka_unit_test(the_lines_fit_each_terminal), cmocka_unit_test(a_long_step_keeps_its_cause),
         cmocka_unit_test(a_log_gets_a_line_for_a_wait_that_lasts), cmocka_unit_test(many_waits_are_counted)};
 
     for (size_t i = 0; i < ARRAY_SIZE(views); i++)
-        tests[i + 3] = (struct CMUnitTest){
+        tests[i + 4] = (struct CMUnitTest){
             .name = views[i].name, .test_func = a_view_has_its_lines, .initial_state = (void *)&views[i]};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
