@@ -101,6 +101,15 @@ bool network_address_is_private(const char *address)
     return is_private(address, bits_of(AF_INET6));
 }
 
+char *network_address_normalize(const char *address)
+{
+    struct in6_addr bytes;
+    char text[INET6_ADDRSTRLEN];
+
+    return xstrdup(inet_pton(AF_INET6, address, &bytes) == 1 ? inet_ntop(AF_INET6, &bytes, text, sizeof text)
+                                                             : address);
+}
+
 enum address_scope network_address_scope(const char *address)
 {
     /* RFC 6890. The first match counts. */

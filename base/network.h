@@ -39,6 +39,9 @@ enum address_scope {
 };
 enum address_scope network_address_scope(const char *address);
 
+/* The one spelling of an address that hosts compare. Any other text stays. The caller owns the result. */
+char *network_address_normalize(const char *address);
+
 /* How many addresses it has; UINT32_MAX: that many or more. */
 uint32_t network_size(const struct network *network);
 

@@ -3,6 +3,7 @@
 
 #include "base/socket_table.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
@@ -28,19 +29,28 @@ static struct in6_addr read_address(const char *digits)
 
 bool socket_table_next(FILE *table, struct socket_row *ret)
 {
-    char line[512], address[33], port[5], state[3], inode[21];
+    char line[512], address[33], port[5], peer[33], peer_port[5], state[3], inode[21];
 
     while (table != NULL && fgets(line, sizeof line, table) != NULL) {
-        if (sscanf(line, "%*s %32[0-9A-F]:%4s %*s %2s %*s %*s %*s %*s %*s %20s", address, port, state,
-                   inode) != 4)
+        if (sscanf(line, "%*s %32[0-9A-F]:%4s %32[0-9A-F]:%4s %2s %*s %*s %*s %*s %*s %20s", address, port,
+                   peer, peer_port, state, inode) != 6)
             continue;
         *ret = (struct socket_row){.address = read_address(address),
+                                   .peer = read_address(peer),
                                    .port = (unsigned)strtoul(port, NULL, 16),
+                                   .peer_port = (unsigned)strtoul(peer_port, NULL, 16),
                                    .listens = strtoul(state, NULL, 16) == TCP_LISTEN,
+                                   .is_connected = strtoul(state, NULL, 16) == TCP_ESTABLISHED,
                                    .inode = strtoull(inode, NULL, 10)};
         return true;
     }
     return false;
+}
+
+bool socket_address_parse(const char *text, struct in6_addr *ret)
+{
+    *ret = (struct in6_addr){.s6_addr32[2] = htonl(0xffff)};
+    return inet_pton(AF_INET, text, &ret->s6_addr32[3]) == 1 || inet_pton(AF_INET6, text, ret) == 1;
 }
 
 bool socket_row_is_loopback(const struct socket_row *row)

@@ -11,14 +11,18 @@
 #include "base/str.h"
 
 struct socket_row {
-    struct in6_addr address; /* The local one. An IPv4 address is a mapped one. */
-    unsigned port;
+    struct in6_addr address, peer; /* An IPv4 address is a mapped one. */
+    unsigned port, peer_port;
     bool listens; /* The kernel lists those first. */
+    bool is_connected;
     uint64_t inode;
 };
 
 /* Returns false at the end of the table, and if 'table' is NULL. */
 bool socket_table_next(FILE *table, struct socket_row *ret);
+
+/* Reads an address as a row has it. Returns false for any other text. */
+bool socket_address_parse(const char *text, struct in6_addr *ret);
 
 /* Whether only the socket's own host or container can reach it. */
 bool socket_row_is_loopback(const struct socket_row *row);

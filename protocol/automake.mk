@@ -22,6 +22,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/pipe.h \
 	protocol/console.h \
 	protocol/container_trial.h \
+	protocol/contacts.h \
 	protocol/port_check.h \
 	protocol/unit_log.c protocol/unit_log.h \
 	protocol/upload_limits.h \

@@ -58,7 +58,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/flags.c units/quadlet/flags.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
-	units/quadlet/plain_run.c \
+	units/quadlet/plain_run.c units/quadlet/plain_run.h \
 	units/quadlet/ports.c units/quadlet/ports.h \
 	units/quadlet/overlap.c units/quadlet/overlap.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \

@@ -4,11 +4,6 @@
 
 #include "units/requirements.h"
 
-/* Before "UNIT PORT...", in a query for a host's credentials: another port on which UNIT listens, or 0. */
-#define OPEN_PORT_UDP          0x10000u /* Added to the number of a UDP port, in the query and in its reply. */
-#define OPEN_PORT_QUERY_PREFIX "open-port:"
-#define OPEN_PORT_KEY          "openPort"
-
 enum port_closing {
     PORT_STAYS_OPEN,
     PORT_CLOSES_PUBLISHED, /* fleet publishes it for a container. Closed unless private_ports is "no". */

@@ -296,14 +296,16 @@ components:
           enum: ["", done, failed, returned, undone, aborted, unprotected]
           description: >-
             With done, the release is healthy. With failed, it is not, and a user must decide. With returned, revisions and data are
-            back, and no write is lost; with undone, they are back without the later writes. With aborted, the new revisions have
-            never run. With unprotected, the copy has failed, and a forced release has gone on without it.
+            back, and no write is lost unless there is a doubt; with undone, they are back without the later writes. With aborted, the
+            new revisions have never run. With unprotected, the copy has failed, and a forced release has gone on without it.
         open: {type: boolean, description: "An update or a return is in progress, so the outcome may still change."}
         opened: {type: boolean, description: "The routes were opened for the new revisions."}
         doing: {type: string, description: "The present step of an open one."}
         reason: {type: string, description: "Why the release has failed, or was ended."}
         remark: {type: string, description: "Why the last return was given up, or why the copies have ended."}
         leak: {type: string, description: "How a client could write while the routes were closed."}
+        leakOnHost: {type: boolean, description: "The release is done, and no unit file shows its leak."}
+        doubt: {type: string, description: "From where the new revisions may have fetched work while the routes were closed."}
         user: {type: string, description: "Who has asked for the abort or the return."}
         created: {$ref: Time}
         stopped: {$ref: Time, description: "The data is as of this time."}

@@ -281,26 +281,33 @@ static int await_old_revisions(const struct follower *f)
 static void say_returned(const struct follower *f, int health)
 {
     _cleanup_(freep) char *homes = point_words_homes(f->point),
-
                           *since = wall_format(ctl_api_count(f->point, "stopped"));
+    const bool is_automatic = point_has_outcome(f->point, "returned");
+    const char *doubt = is_automatic ? ctl_api_text(f->point, "doubt") : "";
 
     if (health == CTL_EXIT_INTERRUPTED)
         print_error("%s/ has its earlier revisions and data again, and is starting", f->name);
     else if (health != CTL_EXIT_DONE)
         print_error("%s/ has its earlier revisions and data again, but is not healthy", f->name);
-    else if (point_has_outcome(f->point, "returned"))
+    else if (is_automatic && doubt[0] == '\0')
         print_line("Rolled back %s/ with its data; no write is lost", f->name);
     else
         print_line("Rolled back %s/ with its data, as of %s", f->name, since);
     fflush(stdout);
-    if (homes[0] != '\0' && point_has_outcome(f->point, "returned"))
+    if (doubt[0] != '\0')
+        print_warning(
+            "%s during the update. A download is harmless, but work from a queue or a tunnel is only in "
+            "the data of the failed release",
+            doubt);
+    if (homes[0] != '\0' && is_automatic)
         print_error(
-            "The data of the failed release is kept on %s; to delete it: fleetctl clean --what=failed %s/",
+            "The data of the failed release is kept on %s, with any write of a client without Needs=; "
+            "to delete it: fleetctl clean --what=failed %s/",
             homes, f->name);
     else if (homes[0] != '\0')
-        print_error(
-            "The data with the later writes is kept on %s; to delete it: fleetctl clean --what=moved %s/",
-            homes, f->name);
+        print_error("The data with the later writes is kept on %s; to delete it and all other old copies: "
+                    "fleetctl clean --what=moved %s/",
+                    homes, f->name);
 }
 
 static int end_returned(struct follower *f)
@@ -346,6 +353,9 @@ static int report(struct follower *f)
         return end_unreturned(f);
     if (point_has_outcome(f->point, "failed"))
         return end_failed(f);
+    if (ctl_api_flag(f->point, "leakOnHost"))
+        print_warning("a failed update of %s/ would not have returned by itself, because %s", f->name,
+                      ctl_api_text(f->point, "leak"));
     if (point_has_outcome(f->point, "unprotected"))
         print_warning("%s/ is updated without a restore point (--force), so its data cannot return after a "
                       "failure: %s",

@@ -43,7 +43,8 @@ char *point_words_homes(const json_t *point)
 char *point_words_failure(const json_t *point)
 {
     const char *unit = ctl_api_text(point, "failedUnit"), *reason = ctl_api_text(point, "reason");
-    const bool is_unreached = ctl_api_text(point, "leak")[0] == '\0' && !ctl_api_flag(point, "opened");
+    const bool is_unreached = ctl_api_text(point, "leak")[0] == '\0' &&
+                              ctl_api_text(point, "doubt")[0] == '\0' && !ctl_api_flag(point, "opened");
     const char *when = is_unreached ? " before any visitor reached it" : "";
 
     if (unit[0] == '\0')

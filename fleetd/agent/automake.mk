@@ -84,6 +84,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/lease/stops.c fleetd/agent/lease/stops.h \
 	fleetd/agent/ports/port_map.c fleetd/agent/ports/port_map.h \
 	fleetd/agent/ports/listener.c fleetd/agent/ports/listener.h \
+	fleetd/agent/ports/socket_list.c fleetd/agent/ports/socket_list.h \
 	fleetd/agent/ports/port_pool.c fleetd/agent/ports/port_pool.h \
 	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
 	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \

@@ -99,7 +99,6 @@ static void report_tokens(const struct local_unit *unit, struct unit_report *rep
     report->message.absent_credentials = unit_report_keep(report, grant_absent_names(&granted));
     report->message.warning = unit_report_keep(report, container_warning(unit->written));
     report->message.leak = unit_report_keep(report, container_leak(unit->written));
-    report->message.networks = unit_report_keep(report, container_networks(unit->written, unit->name));
 }
 
 void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool gone,

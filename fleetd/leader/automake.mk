@@ -12,7 +12,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/effects/effects.c fleetd/leader/effects/effects.h \
 	fleetd/leader/effects/left_homes.c fleetd/leader/effects/left_homes.h \
 	fleetd/leader/effects/move_tasks.c fleetd/leader/effects/move_tasks.h \
-	fleetd/leader/effects/open_ports.c fleetd/leader/effects/open_ports.h \
+	fleetd/leader/effects/contacts.c fleetd/leader/effects/contacts.h \
 	fleetd/leader/effects/reboots.c fleetd/leader/effects/reboots.h \
 	fleetd/leader/effects/removals.c fleetd/leader/effects/removals.h \
 	fleetd/leader/effects/resolve_image.c fleetd/leader/effects/resolve_image.h \

@@ -157,7 +157,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/restore_points/closure.c fleetd/scheduler/restore_points/closure.h \
 	fleetd/scheduler/restore_points/driver.c fleetd/scheduler/restore_points/driver.h \
 	fleetd/scheduler/restore_points/instances.c fleetd/scheduler/restore_points/instances.h \
-	fleetd/scheduler/restore_points/ports.c fleetd/scheduler/restore_points/ports.h \
+	fleetd/scheduler/restore_points/looks.c fleetd/scheduler/restore_points/looks.h \
 	fleetd/scheduler/restore_points/preparation.c fleetd/scheduler/restore_points/preparation.h \
 	fleetd/scheduler/restore_points/progress.c fleetd/scheduler/restore_points/progress.h \
 	fleetd/scheduler/rollouts/agenda.c fleetd/scheduler/rollouts/agenda.h \

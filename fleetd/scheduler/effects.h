@@ -58,9 +58,9 @@ enum effect_kind {
     /* Send machine_id the task 'move_task' of the move 'move_id'; 'text' is the id of its stream. Then call
      * mover_take_reply() and mirrors_take_reply() with 'request'. */
     EFFECT_MOVE_TASK,
-    /* Ask machine_id for a port on which names[0] listens, other than those in the further names. Then call
-     * points_take_port() with 'request'. */
-    EFFECT_ASK_PORTS,
+    /* Ask machine_id for the contacts of the units 'names'. Then call points_take_contacts() with 'request'.
+     */
+    EFFECT_ASK_CONTACTS,
     EFFECT_ASK_URLS,   /* Send machine_id a UrlOrder for names[0], with the number 'request'. */
     EFFECT_RUNS_NOTED, /* Tell machine_id that the registry has its runs 'invocations'. */
     EFFECT_LOG, /* Write 'text' to the journal: a decision that was carried out. It is about machine_id and

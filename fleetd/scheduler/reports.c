@@ -42,17 +42,11 @@ static const struct field numbers[] = {
 };
 
 static const struct field detail_texts[] = {
-    {DETAIL(preparing), REPORT_ERROR_MAX},
-    {DETAIL(absent_credentials), REPORT_ERROR_MAX},
-    {DETAIL(warning), REPORT_ERROR_MAX},
-    {DETAIL(last_exit), REPORT_EXIT_MAX},
-    {DETAIL(serving_fault), REPORT_ERROR_MAX},
-    {DETAIL(refused), PORTS_REFUSED_SIZE},
-    {DETAIL(host_file), REPORT_PATH_MAX},
-    {DETAIL(relaunch), REPORT_ERROR_MAX},
-    {DETAIL(leak), REPORT_ERROR_MAX},
-    {DETAIL(networks), REPORT_ERROR_MAX},
-    {0},
+    {DETAIL(preparing), REPORT_ERROR_MAX},     {DETAIL(absent_credentials), REPORT_ERROR_MAX},
+    {DETAIL(warning), REPORT_ERROR_MAX},       {DETAIL(last_exit), REPORT_EXIT_MAX},
+    {DETAIL(serving_fault), REPORT_ERROR_MAX}, {DETAIL(refused), PORTS_REFUSED_SIZE},
+    {DETAIL(host_file), REPORT_PATH_MAX},      {DETAIL(relaunch), REPORT_ERROR_MAX},
+    {DETAIL(leak), REPORT_ERROR_MAX},          {0},
 };
 
 static const struct field detail_numbers[] = {

@@ -49,7 +49,7 @@ struct report_details {
     char *host_file;            /* As in UnitReport. */
     char *serving_fault;        /* Why the active copy does not serve, or "". */
     char *relaunch;             /* As in UnitReport. */
-    char *leak, *networks;      /* As in UnitReport. */
+    char *leak;                 /* As in UnitReport. */
     struct reported_ports ports;
     char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
     struct reported_ports surge_ports;
@@ -66,7 +66,7 @@ struct report_details {
 #define REPORT_NO_DETAILS                                                                               \
     {                                                                                                   \
         .preparing = "", .last_exit = "", .absent_credentials = "", .warning = "", .serving_fault = "", \
-        .refused = "", .host_file = "", .relaunch = "", .leak = "", .networks = ""                      \
+        .refused = "", .host_file = "", .relaunch = "", .leak = ""                                      \
     }
 
 /* A text or number with the name of a field of UnitReport has a row in reports.c, also in the details. The

@@ -12,6 +12,8 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/spares.c fleetd/worker/spares.h \
 	fleetd/worker/uplink.c fleetd/worker/uplink.h \
 	fleetd/worker/worker.c fleetd/worker/worker.h \
+	fleetd/worker/contacts/contacts.c fleetd/worker/contacts/contacts.h \
+	fleetd/worker/contacts/namespaces.c fleetd/worker/contacts/namespaces.h \
 	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \
 	fleetd/worker/discovery/names_note.c fleetd/worker/discovery/names_note.h \
 	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \

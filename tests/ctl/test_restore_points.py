@@ -73,8 +73,14 @@ def test_apply_reports_each_outcome_of_an_update_in_one_stop(b: Bench) -> None:
             (point("kept", "done"), good, 0, "ok", [STOPPED, "is rolled out (revision 8)"], ["Rolled back"]),
             (point("ended", "returned", **CRASH), None, 1, "rolled-back",
              [STOPPED, f"Unit {WEB}: revision 8 failed before any visitor reached it: it has crashed\n", "no such column",
-              NO_LOSS, "kept on node2 and node3; to delete it: fleetctl clean --what=failed shop/"], ["rolled out"]),
+              NO_LOSS, "kept on node2 and node3, with any write of a client without Needs=",
+              "to delete it: fleetctl clean --what=failed shop/"], ["rolled out"]),
             (point("ended", "returned", **CRASH), bad, 1, "rolled-back", ["crashed again", "but is not healthy"], ["no write"]),
+            (point("ended", "returned", doubt="it has connected", **CRASH), None, 1, "rolled-back",
+             [f"with its data, as of {SINCE}", "it has connected during the update", "--what=failed"], ["no write", "visitor"]),
+            (point("kept", "done", leak="it is connected", leakOnHost=True), good, 0, "ok",
+             ["would not have returned by itself, because it is connected"], ["Rolled back"]),
+            (point("kept", "done", leak="it has a port"), good, 0, "ok", [STOPPED], ["it has a port"]),
             (point("ended", "undone", **failed), None, 1, "rolled-back",
              [f"with its data, as of {SINCE}"], ["no write", "visitor"]),
             (point("kept", "failed", **failed), None, 1, "failed",
@@ -160,7 +166,7 @@ def test_rollback_with_state_says_what_it_discards(b: Bench) -> None:
     b.expect(["rollback", "--with-state", "--dry-run", "shop/"], 0, ["shop/: would undo release 7", *plan], "")
     assert not changes(b)
     b.expect(["rollback", "--with-state", "shop/"], 0, [*plan, f"Rolled back shop/ with its data, as of {SINCE}\n"],
-             ["later writes is kept on node2 and node3; to delete it: fleetctl clean --what=moved shop/"])
+             ["later writes is kept on node2 and node3; to delete it and all other old copies: fleetctl clean --what=moved shop/"])
     assert [(body["withState"], body["restorePoint"], body["ifNewest"]) for _, body in changes(b)] == [(True, 5, 7)]
 
     returns(b, point("kept", "done", remark="node2 does not respond"), discardsSince=1800000000000)

@@ -128,7 +128,7 @@ def test_only_a_bridge_of_fleet_lets_data_return_by_itself(cluster: Cluster) -> 
                               ("taken", ["NetworkName=shared"], "is in the network of taken.network"),
                               ("lan", ["Driver=macvlan", "Options=parent=eth0", "Subnet=192.0.2.0/24"],
                                "is in the network of lan.network"),
-                              ("joined", ["NetworkName=front"], "shares the network front with proxy.service")):
+                              ("joined", ["NetworkName=front"], "with proxy.service of another application")):
         write_quadlet(host, f"{name}/{name}.network", *lines)
         options = (f"Network={name}.network", f"Volume={name}:/data")
         write(cluster, f"{name}/{name}-web", *options, "[X-Fleet]", "RollbackWithState=yes")
@@ -136,6 +136,7 @@ def test_only_a_bridge_of_fleet_lets_data_return_by_itself(cluster: Cluster) -> 
         if name == "joined":
             write(cluster, "proxy/proxy", "Network=front")
             ctl(cluster, "apply", "/root/proxy")
+            inside(host, "proxy.service", "wget -qO- http://127.0.0.1:8080")  # One that has sent nothing is no leak.
         write(cluster, f"{name}/{name}-web", *options, "Entrypoint=/bin/false", "[X-Fleet]", "RollbackWithState=yes", watch="3s")
         output = ctl(cluster, "apply", f"/root/{name}", status=1)
         assert ("no write is lost" in output) == (leak == "") and leak in output, output

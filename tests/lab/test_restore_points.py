@@ -23,7 +23,7 @@ if schema.exists() and int(schema.read_text()) > version:
 schema.write_text(str(version))
 other = socket.create_server(("", 3000) if os.environ.get("OTHER") == "3000" else ("127.0.0.1", 0))
 datagrams = socket.socket(type=socket.SOCK_DGRAM)
-datagrams.bind(("", int(os.environ["PORT"])) if os.environ.get("OTHER") == "udp" else ("", 0))  # Like a client.
+datagrams.bind({"udp": ("", int(os.environ["PORT"])), "any-udp": ("", 0)}.get(os.environ.get("OTHER"), ("127.0.0.1", 0)))
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(status)
@@ -95,7 +95,7 @@ def test_a_failed_update_returns_with_its_data(cluster: Cluster) -> None:
     assert_ends(cluster.ctl(first, "rollback", "--with-state", "wiki/", check=False), 1, "has returned")
 
     # A port that no file names is a way in, too.
-    for port, words in (("3000", "port 3000 of"), ("udp", "/udp of")):
+    for port, words in (("3000", "port 3000 of"), ("udp", "/udp of"), ("any-udp", "/udp of")):
         assert_ends(apply(cluster, 2, other_port=port), 0)
         assert_ends(apply(cluster, 6, 500), 1, "web.service listens on port", words, "rollback --with-state wiki/")
         assert_ends(cluster.ctl(first, "rollback", "--with-state", "wiki/", check=False, timeout=100), 0)

@@ -28,8 +28,8 @@
 #include "fleetd/machine/last_ip.h"
 #include "fleetd/startup_timeout.h"
 #include "fleetd/worker/shutdown/logind.h"
+#include "protocol/contacts.h"
 #include "tests/sim/sim-liar.h"
-#include "units/privacy.h"
 
 #include "fleetd/worker/queries/unit_queries.h"
 
@@ -384,8 +384,8 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
     *query = (struct query){.queries = queries, .id = request->id, .json = "{}"};
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT_REQUIRED)
         query->json = sim_random(3) > 0 ? "{\"required\":true}" : "{\"required\":false}";
-    if (request->n_credentials == 1 && str_has_prefix(request->credentials[0], OPEN_PORT_QUERY_PREFIX))
-        query->json = "{\"" OPEN_PORT_KEY "\":0}";
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CONTACTS)
+        query->json = "{\"" CONTACTS_KEY "\":[]}";
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT && sim.observer != NULL)
         sim.observer->reboots(queries->host);
     DL_APPEND(queries->open, query);

@@ -3,8 +3,11 @@
  * the unit's control group, so systemd neither limits it nor kills it. Pure. */
 #include <config.h>
 
+#include "units/quadlet/plain_run.h"
+
 #include "base/alloc.h"
 #include "units/option_warnings.h"
+#include "units/quadlet/flags.h"
 #include "units/text.h"
 #include "units/xfleet.h"
 
@@ -51,6 +54,11 @@ static bool has_verb(const struct strlist *words, const char *engine, const char
     return index < words->count && streq(words->items[index], verb);
 }
 
+static bool mode_stays_in_unit(const char *mode)
+{
+    return streq(mode, "split") || streq(mode, "disabled");
+}
+
 static bool stays_in_unit(const struct strlist *words)
 {
     for (size_t i = 0; i < words->count; i++) {
@@ -59,10 +67,38 @@ static bool stays_in_unit(const struct strlist *words)
                            : streq(word, "--cgroups") && i + 1 < words->count ? words->items[i + 1]
                                                                               : "";
 
-        if (streq(mode, "split") || streq(mode, "disabled"))
+        if (mode_stays_in_unit(mode))
             return true;
     }
     return false;
+}
+
+/* Only "exec" is known to start none. */
+static bool may_start_outside(const struct strlist *words)
+{
+    static const char *const engines[] = {"docker", "docker-compose", "podman", "podman-compose"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(engines); i++)
+        if (find_verb(words, engines[i]) < words->count && !has_verb(words, engines[i], "exec"))
+            return !stays_in_unit(words);
+    return false;
+}
+
+bool plain_run_leaves_unit(const struct unit_file *file)
+{
+    _cleanup_(strlist_done) struct strlist flags = {0};
+    const char *mode;
+
+    UNIT_OPTION_FOREACH (option, file, "Service", "ExecStart") {
+        _cleanup_(strlist_done) struct strlist words = {0};
+
+        split_command(option->value, &words);
+        if (may_start_outside(&words))
+            return true;
+    }
+    quadlet_own_flags(file, &flags);
+    mode = quadlet_flag_last(&flags, "cgroups") ?: unit_file_last(file, "Container", "CgroupsMode");
+    return mode[0] != '\0' && !mode_stays_in_unit(mode);
 }
 
 static bool has_stop_command(const struct unit_file *file, const char *engine)

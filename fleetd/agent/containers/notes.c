@@ -8,8 +8,6 @@
 #include "base/parse.h"
 #include "fleetd/agent/ports/private_tokens.h"
 #include "fleetd/agent/prepare/written_unit.h"
-#include "units/quadlet/flags.h"
-#include "units/quadlet/ports.h"
 
 #define VALUE_MAX 128
 
@@ -74,24 +72,6 @@ char *container_leak(const struct revision *written)
     if (ports.count > 0)
         return xasprintf("has the open port %s, because another program has listened there", ports.items[0]);
     return xstrdup("");
-}
-
-char *container_networks(struct revision *written, const char *unit)
-{
-    _cleanup_(strlist_done) struct strlist flags = {0}, values = {0}, names = {0};
-
-    if (container_is_unit(written) && revision_contains(written, "--net") && revision_file(written) != NULL)
-        quadlet_generated_flags(revision_file(written), unit, &flags);
-    quadlet_flag_values(&flags, "network", &values);
-    for (size_t i = 0; i < values.count; i++) {
-        *strchrnul(values.items[i], ':') = '\0'; /* Options follow. */
-        strlist_add_split(&names, values.items[i], ',');
-    }
-    strlist_done(&values);
-    for (size_t i = 0; i < names.count; i++)
-        if (!quadlet_network_is_builtin(names.items[i]) && !streq(names.items[i], "container"))
-            strlist_add(&values, names.items[i]);
-    return strlist_join(&values, " ");
 }
 
 bool container_is_unit(const struct revision *written)

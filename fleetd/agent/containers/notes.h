@@ -32,10 +32,6 @@ char *container_warning(const struct revision *written);
 /* How others can reach it although its file does not show that, as in UnitReport; "": they cannot. */
 char *container_leak(const struct revision *written);
 
-/* The networks that others could join by name, as in UnitReport. It reads the command, so that it also knows
- * those of a unit that an older version has written. */
-char *container_networks(struct revision *written, const char *unit);
-
 /* Whether it was made of a Quadlet file. */
 bool container_is_unit(const struct revision *written);
 

@@ -102,13 +102,6 @@ const char *reach_tcp(const char *address, unsigned port, bool is_translated)
     return port_listener(port, NULL) == LISTENER_NONE ? NO_LISTENER : ELSEWHERE;
 }
 
-/* An IPv4 address becomes a mapped one. */
-static bool parse_address(const char *text, struct in6_addr *ret)
-{
-    *ret = (struct in6_addr){.s6_addr32[2] = htonl(0xffff)};
-    return inet_pton(AF_INET, text, &ret->s6_addr32[3]) == 1 || inet_pton(AF_INET6, text, ret) == 1;
-}
-
 /* Any other address of the host counts, because a program may mean one family, network or multicast group. */
 const char *reach_udp(const char *address, unsigned port)
 {
@@ -116,7 +109,7 @@ const char *reach_udp(const char *address, unsigned port)
     const char *fault = NO_LISTENER;
     struct socket_row row;
     struct in6_addr own;
-    const bool is_known = parse_address(address, &own);
+    const bool is_known = socket_address_parse(address, &own);
 
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
         _cleanup_(fclosep) FILE *table = fopen(paths[i], "re");

@@ -4,10 +4,8 @@
 #include "fleetd/agent/ports/listener.h"
 
 #include <fcntl.h>
-#include <linux/inet_diag.h>
-#include <linux/rtnetlink.h>
-#include <linux/sock_diag.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdint.h>
 #include <sys/socket.h>
 
@@ -16,94 +14,20 @@
 #include "base/directory.h"
 #include "base/str.h"
 #include "fleetd/agent/cgroup_root.h"
-#include "fleetd/agent/ports/port_probe.h"
-#include "units/privacy.h"
+#include "fleetd/agent/ports/socket_list.h"
 
-#define TCP_LISTEN_STATE      0x0a
-#define UDP_UNCONNECTED_STATE 0x07
-#define ROOT_GROUP_ID         1 /* Old kernels name it for all sockets if the controller net_cls is in use. */
-#define GROUP_DEPTH_MAX       16
-#define REPLY_SIZE            32768
-
-struct listening {
-    uid_t uid;
-    uint64_t group; /* The inode of its control group; 0: unknown. */
-    unsigned port;
-    bool is_loopback;
-};
-
-struct listenings {
-    struct listening *items;
-    size_t count, capacity;
-};
-
-static void add(struct listenings *found, struct listening listening)
-{
-    GROW(found->items, found->capacity, found->count + 1);
-    found->items[found->count++] = listening;
-}
+#define GROUP_DEPTH_MAX 16
 
 /* ---- sockets ---- */
 
-static bool is_loopback(const struct inet_diag_msg *reply)
+static bool ask_kernel(uint8_t family, unsigned port, struct socket_list *found)
 {
-    struct in6_addr address;
-
-    memcpy(&address, reply->id.idiag_src, sizeof address);
-    if (reply->idiag_family == AF_INET)
-        return address.s6_addr[0] == IN_LOOPBACKNET;
-    return IN6_IS_ADDR_LOOPBACK(&address) ||
-           (IN6_IS_ADDR_V4MAPPED(&address) && address.s6_addr[12] == IN_LOOPBACKNET);
-}
-
-static void add_reply(struct nlmsghdr *header, unsigned port, struct listenings *found)
-{
-    struct inet_diag_msg *reply = NLMSG_DATA(header);
-    int left = (int)(header->nlmsg_len - NLMSG_LENGTH(sizeof *reply));
-    uint64_t group = 0;
-
-    for (struct rtattr *item = (struct rtattr *)(reply + 1); RTA_OK(item, left); item = RTA_NEXT(item, left))
-        if (item->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(item) == sizeof group)
-            memcpy(&group, RTA_DATA(item), sizeof group);
-    if (port == 0 || ntohs(reply->id.idiag_sport) == port)
-        add(found, (struct listening){reply->idiag_uid, group != ROOT_GROUP_ID ? group : 0,
-                                      ntohs(reply->id.idiag_sport), is_loopback(reply)});
-}
-
-/* sock_diag(7). The port 0 stands for all. */
-static bool ask_kernel(uint8_t family, uint8_t protocol, unsigned port, struct listenings *found)
-{
-    const struct {
-        struct nlmsghdr header;
-        struct inet_diag_req_v2 body;
-    } query = {
-        {.nlmsg_len = sizeof query,
-         .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-         .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-        {.sdiag_family = family,
-         .sdiag_protocol = protocol,
-         .idiag_states = 1u << (protocol == IPPROTO_TCP ? TCP_LISTEN_STATE : UDP_UNCONNECTED_STATE),
-         .id.idiag_sport = htons((uint16_t)port)},
-    };
-    _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    _cleanup_(freep) struct nlmsghdr *buffer = xmalloc(REPLY_SIZE);
-    ssize_t size;
-
-    if (fd < 0 || send(fd, &query, sizeof query, 0) < 0)
-        return false;
-    while ((size = recv(fd, buffer, REPLY_SIZE, MSG_DONTWAIT)) > 0)
-        for (struct nlmsghdr *header = buffer; NLMSG_OK(header, (size_t)size);
-             header = NLMSG_NEXT(header, size)) {
-            if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY) /* The end, or an error. Both begin with a code. */
-                return *(const int *)NLMSG_DATA(header) == 0;
-            add_reply(header, port, found);
-        }
-    return false;
+    return socket_list_ask(found, family, IPPROTO_TCP, 1u << TCP_LISTEN, port);
 }
 
 /* For a sandbox without AF_NETLINK. A line is "N: ADDRESS:PORT ADDRESS:PORT STATE QUEUES TIMER RETRIES UID
  * ...". Listening sockets come first, so the many connections of a busy host are not read. */
-static bool read_table(const char *path, unsigned port, struct listenings *found)
+static bool read_table(const char *path, unsigned port, struct socket_list *found)
 {
     _cleanup_(fclosep) FILE *table = fopen(path, "re");
     char line[512], local[8], state[4], uid[12];
@@ -112,9 +36,9 @@ static bool read_table(const char *path, unsigned port, struct listenings *found
         return false;
     while (fgets(line, sizeof line, table) != NULL &&
            sscanf(line, "%*s %*[^:]:%4s %*s %2s %*s %*s %*s %11s", local, state, uid) == 3 &&
-           strtoul(state, NULL, 16) == TCP_LISTEN_STATE)
+           strtoul(state, NULL, 16) == TCP_LISTEN)
         if (strtoul(local, NULL, 16) == port)
-            add(found, (struct listening){.uid = (uid_t)strtoul(uid, NULL, 10), .port = port});
+            socket_list_add(found, &(struct owned_socket){.uid = (uid_t)strtoul(uid, NULL, 10)});
     return true;
 }
 
@@ -186,7 +110,7 @@ static char *own_service(void)
     return NULL;
 }
 
-static bool is_strangers(const struct listening *listening, const char *service)
+static bool is_strangers(const struct owned_socket *listening, const char *service)
 {
     struct group_search search = {
         .service = service, .group = listening->group, .is_roots = listening->uid == 0};
@@ -198,7 +122,7 @@ static bool is_strangers(const struct listening *listening, const char *service)
 }
 
 /* Without the socket's group, it may be that of a service that runs. */
-static bool is_outside(const struct listening *listening, const char *service)
+static bool is_outside(const struct owned_socket *listening, const char *service)
 {
     struct group_search search = {.service = service, .group = listening->group, .is_strict = true};
 
@@ -208,20 +132,18 @@ static bool is_outside(const struct listening *listening, const char *service)
 }
 
 static enum listener find_listener(unsigned port, const char *service,
-                                   bool (*is_foreign)(const struct listening *, const char *))
+                                   bool (*is_foreign)(const struct owned_socket *, const char *))
 {
-    struct listenings found = {0};
-    const bool is_known =
-        ask_kernel(AF_INET, IPPROTO_TCP, port, &found) || read_table("/proc/self/net/tcp", port, &found);
+    _cleanup_(socket_list_done) struct socket_list found = {0};
+    const bool is_known = ask_kernel(AF_INET, port, &found) || read_table("/proc/self/net/tcp", port, &found);
     enum listener result;
 
-    if (!ask_kernel(AF_INET6, IPPROTO_TCP, port, &found))
+    if (!ask_kernel(AF_INET6, port, &found))
         read_table("/proc/self/net/tcp6", port, &found);
     result = found.count == 0 && is_known ? LISTENER_NONE : LISTENER_OWN;
     for (size_t i = 0; i < found.count && result == LISTENER_OWN; i++)
         if (is_foreign(&found.items[i], service))
             result = LISTENER_STRANGER;
-    free(found.items);
     return result;
 }
 
@@ -235,33 +157,4 @@ enum listener port_listener(unsigned port, const char *service)
 enum listener port_listener_exactly(unsigned port, const char *service)
 {
     return find_listener(port, service, is_outside);
-}
-
-/* A program that only sends datagrams, such as a logger, has a port of the kernel's choice. */
-static unsigned find_other(const char *service, uint8_t protocol, const struct strlist *known)
-{
-    struct listenings found = {0};
-    const unsigned offset = protocol == IPPROTO_UDP ? OPEN_PORT_UDP : 0;
-    const struct client_ports clients =
-        protocol == IPPROTO_UDP ? port_client_range() : (struct client_ports){0};
-    unsigned port = 0;
-
-    (void)ask_kernel(AF_INET, protocol, 0, &found);
-    (void)ask_kernel(AF_INET6, protocol, 0, &found);
-    for (const struct listening *item = found.items; item < found.items + found.count && port == 0; item++) {
-        _cleanup_(freep) char *number = xasprintf("%u", item->port + offset);
-
-        if (item->port >= clients.low && item->port <= clients.high)
-            continue;
-        if (item->group != 0 && !item->is_loopback && !strlist_has(known, number) &&
-            !is_outside(item, service))
-            port = item->port + offset;
-    }
-    free(found.items);
-    return port;
-}
-
-unsigned port_find_other(const char *service, const struct strlist *known)
-{
-    return find_other(service, IPPROTO_TCP, known) ?: find_other(service, IPPROTO_UDP, known);
 }

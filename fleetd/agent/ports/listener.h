@@ -3,8 +3,6 @@
  * it, so any user of the host can be faster. No packet is sent. The health checker uses this, too. */
 #pragma once
 
-struct strlist;
-
 enum listener {
     LISTENER_NONE,
     LISTENER_OWN, /* Also if that cannot be found out. */
@@ -18,7 +16,3 @@ enum listener port_listener(unsigned port, const char *service);
 
 /* The same, but a socket of any other unit or container is a stranger's. 'service' is not NULL. */
 enum listener port_listener_exactly(unsigned port, const char *service);
-
-/* A port on which the service itself listens for other hosts, and whose number is not in 'known'; 0: there is
- * none, or the kernel does not tell. The numbers of UDP ports include OPEN_PORT_UDP. */
-unsigned port_find_other(const char *service, const struct strlist *known);

@@ -35,7 +35,12 @@ bool port_is_free(unsigned port)
            can_bind(AF_INET6, SOCK_STREAM, port) && can_bind(AF_INET6, SOCK_DGRAM, port);
 }
 
-struct client_ports port_client_range(void)
+struct client_ports {
+    unsigned low, high;
+};
+
+/* The ports from which the kernel chooses for a socket that names none. Both are 0 if it does not tell. */
+static struct client_ports port_client_range(void)
 {
     struct client_ports range = {0};
     char line[64], *rest;

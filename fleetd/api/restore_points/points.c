@@ -187,6 +187,9 @@ static void set_texts(json_t *json, const struct api_request *request, const str
     http_json_set_text_or_empty(json, "reason", shown_text(request, point, point->reason, hidden));
     http_json_set_text_or_empty(json, "remark", shown_text(request, point, point->remark, hidden));
     http_json_set_text_or_empty(json, "leak", shown_text(request, point, point->leak, hidden));
+    if (point->outcome == POINT_DONE && point->leak[0] != '\0')
+        http_json_set_if_true(json, "leakOnHost", point_check_files(api_registry(request), point, NULL) == 0);
+    http_json_set_text(json, "doubt", shown_text(request, point, point->doubt, hidden));
     if (point_is_open(point)) /* Only the leader knows more than the phase. */
         http_json_set_text(
             json, "doing",

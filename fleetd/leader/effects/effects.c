@@ -13,9 +13,9 @@
 #include "base/times.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/effects/contacts.h"
 #include "fleetd/leader/effects/left_homes.h"
 #include "fleetd/leader/effects/move_tasks.h"
-#include "fleetd/leader/effects/open_ports.h"
 #include "fleetd/leader/effects/resolve_image.h"
 #include "fleetd/leader/joining/admission.h"
 #include "fleetd/leader/state.h"
@@ -471,7 +471,7 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
         case EFFECT_PREPARE: do_prepare(leader, effect); break;
         case EFFECT_RESOLVE: leader_resolve_image(leader, effect); break;
         case EFFECT_MOVE_TASK: leader_send_move_task(leader, effect); break;
-        case EFFECT_ASK_PORTS: leader_ask_ports(leader, effect); break;
+        case EFFECT_ASK_CONTACTS: leader_ask_contacts(leader, effect); break;
         case EFFECT_ASK_URLS: do_ask_urls(leader, effect); break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;

@@ -3,11 +3,11 @@
 
 #include "fleetd/scheduler/discovery/lost.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/network.h"
 #include "fleetd/scheduler/discovery/index.h"
 
 /* Making the list visits every machine, so the next list waits a millisecond for this number of them. */
@@ -16,17 +16,6 @@
 /* A host without a session learns of an ended boot if it has one again within this time. */
 #define ENDED_MS  (5u * 60 * 1000)
 #define ENDED_MAX 256u
-
-/* The machine's address in the one spelling that hosts compare. The caller owns it. */
-static char *address_of(const struct registry_machine *machine)
-{
-    struct in6_addr bytes;
-    char text[INET6_ADDRSTRLEN];
-
-    return xstrdup(inet_pton(AF_INET6, machine->public_ip, &bytes) == 1
-                       ? inet_ntop(AF_INET6, &bytes, text, sizeof text)
-                       : machine->public_ip);
-}
 
 /* Takes over the boot id and the address of 'known'. */
 static void end_boot(struct scheduler *scheduler, struct service_machine *known)
@@ -53,7 +42,7 @@ static void note_boot(struct scheduler *scheduler, const char *id, const struct 
     free(known->boot_id);
     free(known->address);
     known->boot_id = xstrdup(machine != NULL ? machine->boot_id : "");
-    known->address = machine != NULL ? address_of(machine) : NULL;
+    known->address = machine != NULL ? network_address_normalize(machine->public_ip) : NULL;
 }
 
 void lost_note_machine(struct scheduler *scheduler, const char *id, const struct registry_machine *machine)
@@ -85,7 +74,8 @@ static void list_addresses(const struct scheduler *scheduler, struct strlist *re
 
     for (int is_lost = 1; is_lost >= 0; is_lost--)
         for (size_t i = 0; i < count; i++) {
-            _cleanup_(freep) char *address = machines[i]->lost == is_lost ? address_of(machines[i]) : NULL;
+            _cleanup_(freep) char *address =
+                machines[i]->lost == is_lost ? network_address_normalize(machines[i]->public_ip) : NULL;
 
             if (address != NULL && !is_lost)
                 name_set_remove(&addresses, address);
@@ -105,7 +95,7 @@ static void forget_shared_boots(struct scheduler *scheduler)
     const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
 
     for (size_t i = 0; i < count && lost->ended_count > 0; i++) {
-        _cleanup_(freep) char *address = address_of(machines[i]);
+        _cleanup_(freep) char *address = network_address_normalize(machines[i]->public_ip);
 
         for (size_t j = lost->ended_count; j-- > 0;)
             if (streq(lost->ended[j].address, address) && !streq(lost->ended[j].machine_id, machines[i]->id))

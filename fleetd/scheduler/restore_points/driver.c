@@ -59,6 +59,7 @@ static void propose_body(const struct step *s, Fleet__ChangePoint body)
     body.from = s->point->phase;
     body.reason = xstrdup(body.reason);
     body.leak = xstrdup(body.leak);
+    body.doubt = xstrdup(s->run->looks.doubt.text);
     if (s->point->phase == POINT_CLOSING || s->point->phase == POINT_RETURN_CLOSING)
         point_add_healthy(s->scheduler, s->point, &healthy);
     for (size_t i = 0; i < healthy.count; i++)
@@ -231,11 +232,15 @@ void points_take_reply(struct scheduler *scheduler, uint64_t request, const char
                 run->due_ms = 0;
 }
 
-void points_take_port(struct scheduler *scheduler, uint64_t request, int port)
+void points_take_contacts(struct scheduler *scheduler, uint64_t request, const char *error,
+                          const struct contact *contacts, size_t count)
 {
-    NAME_MAP_FOREACH (struct point_run, run, &scheduler->point_runs)
-        if (ports_take_reply(scheduler, &run->ports, request, port))
+    NAME_MAP_FOREACH (struct point_run, run, &scheduler->point_runs) {
+        const struct registry_point *point = registry_point(scheduler->registry, run->id);
+
+        if (point != NULL && looks_take_reply(scheduler, point, &run->looks, request, error, contacts, count))
             run->due_ms = 0;
+    }
 }
 
 /* ---- before the stop, in both directions ---- */
@@ -269,7 +274,8 @@ static void review_preparing(struct step *s)
 
 static void review_copying(struct step *s)
 {
-    Fleet__ChangePoint without_copy = step_to(POINT_ENDED, s->run->doing.text);
+    Fleet__ChangePoint without_copy = step_to(POINT_ENDED, s->run->doing.text),
+                       closing = step_to(POINT_CLOSING, "");
     int r;
 
     if (!has_homes(s) || !is_prepared(s))
@@ -278,8 +284,12 @@ static void review_copying(struct step *s)
     without_copy.outcome = POINT_UNPROTECTED;
     if (r < 0)
         propose_body(s, without_copy);
-    else if (r > 0 && !has_running_job(s, 24 * WAIT_MAX_MS))
-        propose(s, POINT_CLOSING, "");
+    if (r <= 0 || has_running_job(s, 24 * WAIT_MAX_MS))
+        return;
+    SAY(s, "listing the connections of the units");
+    closing.leak = s->run->looks.leak.text;
+    if (looks_review(s->scheduler, s->point, &s->run->looks, s->out))
+        propose_body(s, closing);
 }
 
 static void review_return_preparing(struct step *s)
@@ -308,12 +318,9 @@ static void review_closing(struct step *s)
     (void)point_prepare(s->scheduler, s->point, &(struct err){0});
     SAY(s, "closing the routes");
     is_pending = closure_judge(s->scheduler, s->point, &why) == CLOSURE_PENDING;
-    if (s->point->phase == POINT_CLOSING &&
-        !ports_look(s->scheduler, s->point, &s->run->ports, false, s->out))
-        is_pending = true;
     if ((is_pending && age_ms(s) < CLOSING_MAX_MS) || has_running_job(s, 2 * CLOSING_MAX_MS))
         return;
-    body.leak = why.text[0] != '\0' ? why.text : s->run->ports.leak.text;
+    body.leak = why.text;
     propose_body(s, body);
 }
 
@@ -348,24 +355,34 @@ static enum trial_verdict judge_trial(struct step *s, struct err *why)
     return s->scheduler->now_ms >= s->run->waiting_ms + WAITING_MAX_MS ? TRIAL_FAILED : TRIAL_OPEN;
 }
 
+/* Returns whether the registry has all that the machines have seen; after a failure, also since then. */
+static bool has_looked(const struct step *s, enum trial_verdict verdict)
+{
+    struct looks *looks = &s->run->looks;
+    Fleet__ChangePoint note = step_to(POINT_TRYING, "");
+    bool is_complete;
+
+    looks->wanted_ms = verdict != TRIAL_FAILED ? 0 : looks->wanted_ms ?: s->scheduler->now_ms;
+    is_complete = looks_review(s->scheduler, s->point, looks, s->out);
+    note.leak = looks->leak.text;
+    if (looks->leak.text[0] == '\0' && (looks->doubt.text[0] == '\0' || s->point->doubt[0] != '\0'))
+        return is_complete || verdict != TRIAL_FAILED;
+    propose_body(s, note);
+    return false;
+}
+
 /* If the routes opened while a home is away, its mirror could take over with half of the update. */
 static void review_trying(struct step *s)
 {
     const bool is_sealed = s->point->leak[0] == '\0';
     struct err why = {0};
     const enum trial_verdict verdict = judge_trial(s, &why);
-    Fleet__ChangePoint leak = step_to(POINT_TRYING, "");
     int r;
 
     s->run->doing = why;
     ADVISE(s, "fleetctl rollback %s%s/", is_sealed ? "" : "--with-state ", application(s));
-    if (is_sealed)
-        (void)ports_look(s->scheduler, s->point, &s->run->ports, true, s->out);
-    leak.leak = s->run->ports.leak.text;
-    if (is_sealed && leak.leak[0] != '\0') {
-        propose_body(s, leak);
+    if (is_sealed && !has_looked(s, verdict))
         return;
-    }
     if (verdict == TRIAL_FAILED && (is_sealed || find_absent_home(s) == NULL)) {
         propose(s, POINT_RETURN_STOPPING, why.text);
         return;
@@ -390,13 +407,31 @@ static void review_kept(struct step *s)
 
 /* ---- the return ---- */
 
+/* The failed revisions run until they have stopped, so a leak may still show. It ends the return, unless the
+ * routes cannot open because a home is away. */
+static bool has_late_leak(struct step *s)
+{
+    struct looks *looks = &s->run->looks;
+
+    if (s->point->was_opened || s->point->leak[0] != '\0')
+        return false;
+    (void)looks_review(s->scheduler, s->point, looks, s->out);
+    if (looks->leak.text[0] == '\0')
+        return false;
+    looks->doubt = looks->leak;
+    if (find_absent_home(s) != NULL)
+        return false;
+    give_up(s, looks->leak.text);
+    return true;
+}
+
 /* Before the routes have opened, no choice is left but the return. A lost home then takes part later. */
 static void review_return_stopping(struct step *s)
 {
     const bool is_optional = s->point->was_opened;
     int r;
 
-    if (is_optional && !has_homes(s))
+    if ((is_optional && !has_homes(s)) || has_late_leak(s))
         return;
     (void)point_prepare(s->scheduler, s->point, &(struct err){0});
     r = run_tasks(s, MOVE_TASK_CHECK_POINT, "checking the restore point", is_optional ? 1 : ATTEMPTS_MAX,
@@ -485,7 +520,7 @@ static void run_done(void *value)
     struct point_run *run = value;
 
     name_map_done(&run->parts, NULL);
-    ports_done(&run->ports);
+    looks_done(&run->looks);
 }
 
 static struct point_run *update_run(struct scheduler *scheduler, const struct registry_point *point)

@@ -7,11 +7,13 @@
 #pragma once
 
 #include "fleetd/scheduler/move/attempt.h"
+#include "protocol/contacts.h"
 
 /* The reply to an EFFECT_MOVE_TASK. 'error' is NULL after a success. */
 void points_take_reply(struct scheduler *scheduler, uint64_t request, const char *error);
-/* The reply to an EFFECT_ASK_PORTS: the port, 0 if there is none, or -1 if the machine has not said. */
-void points_take_port(struct scheduler *scheduler, uint64_t request, int port);
+/* The reply to an EFFECT_ASK_CONTACTS. 'error' is NULL after a success. */
+void points_take_contacts(struct scheduler *scheduler, uint64_t request, const char *error,
+                          const struct contact *contacts, size_t count);
 
 /* The controller (turn.c). */
 void points_review(struct scheduler *scheduler, struct effects *out);

@@ -5,7 +5,7 @@
 
 #include "base/name_map.h"
 #include "fleetd/scheduler/move/attempt.h"
-#include "fleetd/scheduler/restore_points/ports.h"
+#include "fleetd/scheduler/restore_points/looks.h"
 #include "raftstore/registry/restore_points/points.h"
 
 #define POINT_OVERRUN_MS (5 * 60000u) /* A longer stop is a problem. */
@@ -28,7 +28,7 @@ struct point_run {
     uint64_t waiting_ms;   /* Since when its trial is TRIAL_WAITING; 0: it is not. */
     uint64_t due_ms;       /* Of its next review. */
     struct name_map parts; /* struct part_run, by the id of the move. */
-    struct port_looks ports;
+    struct looks looks;
     struct err doing;
     struct err remedy; /* The command that may end a wait which only a user or a machine's return ends. */
     bool is_overdue;

@@ -16,6 +16,7 @@
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/agent/ports/listener.h"
 #include "fleetd/http/json.h"
+#include "fleetd/worker/contacts/contacts.h"
 #include "fleetd/worker/move/needs.h"
 #include "fleetd/worker/queries/connect.h"
 #include "fleetd/worker/queries/journal_streams.h"
@@ -33,7 +34,6 @@
 #include "raftstore/registry/runs.h"
 #include "units/addon.h"
 #include "units/name.h"
-#include "units/privacy.h"
 #include "units/publish.h"
 #include "units/quadlet/quadlet.h"
 #include "units/text.h"
@@ -328,15 +328,6 @@ static void add_port(json_t *response, const char *name)
                             json_boolean(port_listener_exactly(number, colon + 1) == LISTENER_STRANGER));
 }
 
-static void add_open_port(json_t *response, const char *name)
-{
-    _cleanup_(strlist_done) struct strlist words = {0};
-
-    strlist_add_split(&words, name + strlen(OPEN_PORT_QUERY_PREFIX), ' ');
-    if (words.count > 0)
-        json_object_set_new(response, OPEN_PORT_KEY, json_integer(port_find_other(words.items[0], &words)));
-}
-
 /* A host that cannot tell may have the credential or secret. */
 static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json_t **ret)
 {
@@ -356,10 +347,6 @@ static int read_credstore(const Fleet__HostRequest *request, int cancel_fd, json
         }
         if (str_has_prefix(name, PORT_QUERY_PREFIX)) {
             add_port(*ret, name);
-            continue;
-        }
-        if (str_has_prefix(name, OPEN_PORT_QUERY_PREFIX)) {
-            add_open_port(*ret, name);
             continue;
         }
         may_have = is_secret || credstore_may_have(name);
@@ -444,6 +431,8 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
         *ret = url_probe_answer(request->url, cancel_fd);
         return 0;
     }
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CONTACTS)
+        return contacts_answer(request, user, ret, err);
     if (asked.unit_count > API_UNITS_ASKED_MAX)
         return err_set(err, -E2BIG, "the query names %zu units, the limit is %u", asked.unit_count,
                        API_UNITS_ASKED_MAX);

@@ -11,6 +11,7 @@
 #include "raftstore/registry/restore_points/points.h"
 #include "units/privacy.h"
 #include "units/quadlet/flags.h"
+#include "units/quadlet/plain_run.h"
 #include "units/quadlet/ports.h"
 
 static bool listens_on_network(const struct unit_file *file)
@@ -56,6 +57,10 @@ int point_check_ports(const struct registry *registry, const char *unit, const s
     if (r->quadlet != NULL && find_outside_network(r->quadlet) != NULL)
         return err_set(err, -EBUSY, "%s is in the network %s, which others can join", unit,
                        find_outside_network(r->quadlet));
+    if (!r->job.ends && plain_run_leaves_unit(file))
+        return err_set(err, -EBUSY,
+                       "fleet cannot see the ports of the container of %s, which runs outside of the unit",
+                       unit);
     if (service->privacy == PRIVACY_NO)
         return err_set(err, -EBUSY, "%s has PrivatePorts=no", unit);
     if (r->quadlet != NULL && service_is_offered(service) && setting == PRIVATE_PORTS_NO)
@@ -104,12 +109,10 @@ int point_check_proxies(const struct registry *registry, struct err *err)
     return 0;
 }
 
-int point_check_sealed(const struct registry *registry, const struct registry_point *point, struct err *err)
+int point_check_files(const struct registry *registry, const struct registry_point *point, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist published = {0};
 
-    if (point->leak[0] != '\0')
-        return err_set(err, -EBUSY, "%s", point->leak);
     NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
         const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
         _cleanup_(unit_file_freep) struct unit_file *file = NULL;
@@ -124,4 +127,11 @@ int point_check_sealed(const struct registry *registry, const struct registry_po
     }
     point_add_published(registry, point, &published);
     return published.count > 0 ? point_check_proxies(registry, err) : 0;
+}
+
+int point_check_sealed(const struct registry *registry, const struct registry_point *point, struct err *err)
+{
+    if (point->leak[0] != '\0')
+        return err_set(err, -EBUSY, "%s", point->leak);
+    return point_check_files(registry, point, err);
 }

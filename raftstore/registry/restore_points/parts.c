@@ -284,11 +284,18 @@ void parts_outdate_mirrors(struct registry *registry, const struct registry_poin
             mirror->restore_id = point->work_id + registry->version;
 }
 
+static char *describe_replaced(const struct registry_point *point)
+{
+    if (point->outcome == POINT_UNDONE)
+        return xasprintf("the data with the writes since release %u", point->release);
+    if (point->doubt[0] != '\0')
+        return xasprintf("the data of the failed release %u (%s)", point->release, point->doubt);
+    return xasprintf("the data of the failed release %u", point->release);
+}
+
 void parts_keep_replaced(struct registry *registry, struct registry_point *point)
 {
-    _cleanup_(freep) char *what = point->outcome == POINT_UNDONE
-                                      ? xasprintf("the data with the writes since release %u", point->release)
-                                      : xasprintf("the data of the failed release %u", point->release);
+    _cleanup_(freep) char *what = describe_replaced(point);
 
     for (size_t i = 0; i < point->part_count; i++) {
         struct registry_move *part = (struct registry_move *)point_part(registry, point, i);

@@ -185,6 +185,12 @@ static void note_leak(struct registry_point *point, const char *leak)
         registry_set_string(&point->leak, leak);
 }
 
+static void note_doubt(struct registry_point *point, const char *doubt)
+{
+    if (point->doubt[0] == '\0')
+        registry_set_string(&point->doubt, doubt);
+}
+
 static void stop(struct registry *registry, struct registry_point *point, const Fleet__ChangePoint *command)
 {
     for (size_t i = 0; i < command->n_healthy; i++) {
@@ -279,6 +285,7 @@ static void begin_exchange(struct registry *registry, struct registry_point *poi
 
 static void end_exchange(struct registry *registry, struct registry_point *point)
 {
+    _cleanup_(freep) char *result = NULL;
     struct err err = {0};
 
     points_move(registry, point, POINT_RESTARTING);
@@ -287,10 +294,14 @@ static void end_exchange(struct registry *registry, struct registry_point *point
         note_leak(point, err.text);
     }
     parts_keep_replaced(registry, point);
-    note(registry, point, EVENT_POINT_RETURNED,
-         point->outcome == POINT_RETURNED ? "rolled back with its data; no write is lost"
-                                          : "rolled back with its data; the later writes are kept aside",
-         point->reason);
+    if (point->outcome == POINT_UNDONE)
+        result = xstrdup("rolled back with its data; the later writes are kept aside");
+    else if (point->doubt[0] != '\0')
+        result =
+            xasprintf("rolled back with its data; %s, and what it has fetched is kept aside", point->doubt);
+    else
+        result = xstrdup("rolled back with its data; no write is lost");
+    note(registry, point, EVENT_POINT_RETURNED, result, point->reason);
 }
 
 static void step_forward(struct registry *registry, struct registry_point *point,
@@ -361,6 +372,7 @@ int registry_apply_change_point(struct registry *registry, const Fleet__ChangePo
         registry->version++;
         registry->point_changes++;
         note_leak(point, command->leak);
+        note_doubt(point, command->doubt);
         return 0;
     }
     if (point == NULL || point->phase != command->from ||
@@ -375,6 +387,7 @@ int registry_apply_change_point(struct registry *registry, const Fleet__ChangePo
         registry_set_string(&point->user, registry->user);
     if (!point->was_opened && point->phase != POINT_RETURN_STOPPING)
         note_leak(point, command->leak);
+    note_doubt(point, command->doubt);
     step(registry, point, command);
     return 0;
 }

@@ -363,6 +363,7 @@ struct registry_point *points_append(struct registry *registry, uint64_t id, enu
                                      .reason = xstrdup(""),
                                      .remark = xstrdup(""),
                                      .leak = xstrdup(""),
+                                     .doubt = xstrdup(""),
                                      .user = xstrdup("")};
     registry->point_changes++;
     DL_APPEND(registry->points, point);
@@ -384,6 +385,7 @@ void points_forget(struct registry *registry, struct registry_point *point)
     free(point->reason);
     free(point->remark);
     free(point->leak);
+    free(point->doubt);
     free(point->user);
     free(point);
 }

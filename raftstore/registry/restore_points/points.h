@@ -43,7 +43,7 @@ enum point_outcome {
     POINT_UNDECIDED,
     POINT_DONE,        /* The release is healthy. */
     POINT_FAILED,      /* It has failed, and a return could discard a write. A user decides. */
-    POINT_RETURNED,    /* Revisions and data are back, and no write is lost. */
+    POINT_RETURNED,    /* Revisions and data are back. Without a 'doubt', no write is lost. */
     POINT_UNDONE,      /* They are back by a user's word, without the writes since the stop. */
     POINT_ABORTED,     /* The new revisions have never run. */
     POINT_UNPROTECTED, /* The copy has failed, and --force has let the release go on without it. */
@@ -73,6 +73,7 @@ struct registry_point {
     char *reason; /* Of the outcome, or "". */
     char *remark; /* Why the last return was given up, or why the copies have ended; or "". */
     char *leak;   /* How somebody outside could write behind the closed routes; "": nobody could. */
+    char *doubt;  /* From where the new revisions may have fetched work; "": from nowhere. */
     char *user;   /* Who has asked for the return or the abort; "": the leader has. */
     bool is_forced;
     bool was_opened; /* Visitors have reached the new revisions, and mirrors have copied their data. */
@@ -174,7 +175,9 @@ int point_check_ports(const struct registry *registry, const char *unit, const s
 int point_check_clients(const struct registry *registry, uint64_t set, const char *unit,
                         const struct requirements *r, struct err *err);
 int point_check_proxies(const struct registry *registry, struct err *err);
-/* All of these for the stored units, and the recorded 'leak'. */
+/* All of these for the stored units, as apply has warned of them. */
+int point_check_files(const struct registry *registry, const struct registry_point *point, struct err *err);
+/* That, and the recorded 'leak'. */
 int point_check_sealed(const struct registry *registry, const struct registry_point *point, struct err *err);
 
 /* ---- point_changes.c ---- */

@@ -12,7 +12,7 @@
 #define NUMBER_FIELDS(F)                                                                              \
     F(set), F(release), F(is_forced), F(was_opened), F(wall_ms), F(stop_wall_ms), F(verdict_wall_ms), \
         F(work_id)
-#define TEXT_FIELDS(F) F(unit), F(reason), F(remark), F(leak), F(user)
+#define TEXT_FIELDS(F) F(unit), F(reason), F(remark), F(leak), F(doubt), F(user)
 #define ENTRY_FIELDS(F) \
     F(revision), F(is_changed), F(is_switched), F(is_removed), F(is_waiting), F(was_healthy)
 
@@ -74,6 +74,7 @@ int registry_restore_point(struct registry *registry, const Fleet__SnapshotRecor
     registry_set_string(&point->reason, message->reason);
     registry_set_string(&point->remark, message->remark);
     registry_set_string(&point->leak, message->leak);
+    registry_set_string(&point->doubt, message->doubt);
     registry_set_string(&point->user, message->user);
     point->parts = xcalloc(message->n_parts, sizeof *point->parts);
     for (; point->part_count < message->n_parts; point->part_count++)

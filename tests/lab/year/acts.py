@@ -470,6 +470,25 @@ def update_with_state_broken(judge: Judge) -> None:
         require_version(judge, "notes")
 
 
+@act(seeds="13")
+def update_with_state_beside_tunnel(judge: Judge) -> None:
+    """The neighbour is connected to an outside host, so a broken update waits for the team."""
+    path = "notes/compose.yaml"
+    command = "/usr/bin/python3 /program.py serve"
+    tunnel = f"sh -c 'sleep 9999 | nc {judge.site.registry.address.replace(':', ' ')} & exec {command}'"
+    with notes_with_restore_points(judge):
+        judge.site.write(path, (judge.site.files / path).read_text().replace(f"{command}\n", f"{tunnel}\n"))
+        with one_stop(judge):
+            release(judge, "notes")
+        with judge.interrupting("notes"):
+            with judge.without("notes"):
+                text = judge.site.prepare_release("notes", judge.site.build("notes"), "wipes")
+                output = judge.run(text, may_fail=True).output
+            judge.require(1, "may be a tunnel" in output and "no write is lost" not in output, "the data has returned by itself")
+            judge.run("fleetctl rollback --with-state notes/")
+        require_version(judge, "notes")
+
+
 @act()
 def rollback_with_state(judge: Judge) -> None:
     """It may discard only the writes since the stop, and must name that period."""

@@ -149,12 +149,6 @@ static void private_web_fails(void)
     web_fails();
 }
 
-static void web_listens_and_fails(void)
-{
-    w->open_port = 8080;
-    web_fails();
-}
-
 /* The first report that names the leak is that of the failure. */
 static void web_fails_in_a_foreign_network(void)
 {
@@ -164,32 +158,12 @@ static void web_fails_in_a_foreign_network(void)
     web_fails();
 }
 
-static void web_fails_beside(const char *networks)
+static void machines_cannot_look_and_web_fails(void)
 {
-    _cleanup_(freep) char *text = NULL;
-    struct machine *home;
-
-    reach(POINT_TRYING);
-    pass(STEP_MS);
-    home = machine_of(w, placed_on(w, SITE));
-    text = xasprintf(PLAIN "[X-Fleet]\nMachineID=%s\n", home->id);
-    user_submits(w, "proxy.service", text, LAUNCHED);
-    pass(STEP_MS);
-    item_of(home, "proxy.service")->networks = networks;
-    item_of(home, SITE)->networks = "back front";
-    item_of(machine_of(w, placed_on(w, DB)), DB)->networks = "back";
-    reports(w, placed_on(w, "proxy.service"), "proxy.service", "active");
+    w->contacts_error = "its kernel does not list the UDP sockets";
+    pass(UPDATE_MS - 1000);
+    assert_int_equal(point()->phase, POINT_COPYING); /* The routes stay open meanwhile. */
     web_fails();
-}
-
-static void web_fails_beside_a_proxy(void)
-{
-    web_fails_beside("other front");
-}
-
-static void web_fails_beside_a_stranger(void)
-{
-    web_fails_beside("other fro");
 }
 
 static void sync_fails(void)
@@ -260,10 +234,8 @@ static void each_trial_gets_its_verdict(void **state)
         {SITE_AT(2) "Announce=80\n", NULL, web_fails, POINT_FAILED, 2},
         {SITE_AT(2) "Announce=80\nUpdateOnFailure=rollback\n", NULL, web_fails, POINT_FAILED, 2},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, private_web_fails, POINT_RETURNED, 1},
-        {SITE_AT(2), NULL, web_listens_and_fails, POINT_FAILED, 2},
         {SITE_AT(2), NULL, web_fails_in_a_foreign_network, POINT_FAILED, 2},
-        {SITE_AT(2), NULL, web_fails_beside_a_proxy, POINT_FAILED, 2},
-        {SITE_AT(2), NULL, web_fails_beside_a_stranger, POINT_RETURNED, 1},
+        {SITE_AT(2), NULL, machines_cannot_look_and_web_fails, POINT_FAILED, 2},
         {SITE_AT(2), NULL, sync_fails, POINT_RETURNED, 1},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_appears_and_web_fails, POINT_FAILED, 2},
         {SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL, client_comes_and_goes, POINT_FAILED, 2},
@@ -290,6 +262,94 @@ static void each_trial_gets_its_verdict(void **state)
     }
 }
 
+enum moment {
+    BEFORE_THE_STOP,
+    IN_THE_TRIAL,
+    AT_THE_FAILURE,
+    DURING_THE_RETURN,
+};
+
+/* The release changes SITE, and adds EXTRA and TASK, which fails. */
+static void fail_with_contact(const struct contact *contact, enum moment moment)
+{
+    begin_shop();
+    cluster_sets(w, "service_network", "10.96.0.0/16");
+    user_submits(w, "proxy.service", PLAIN, LAUNCHED);
+    w->contact = moment == BEFORE_THE_STOP ? contact : NULL;
+    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2), TASK, JOB_AT(2), NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    reports(w, placed_on(w, TASK), TASK, "activating");
+    w->contact = moment == IN_THE_TRIAL ? contact : NULL;
+    pass(5000);
+    w->contact = moment == AT_THE_FAILURE ? contact : NULL;
+    lab.is_slow_to_start = true; /* So the units do not stop at once. */
+    job_ends(w, placed_on(w, TASK), TASK, FLEET__RUN_RESULT__RUN_RESULT_FAILED);
+    pass(1000);
+    if (moment == DURING_THE_RETURN)
+        assert_int_equal(point()->phase, POINT_RETURN_STOPPING);
+    w->contact = moment == DURING_THE_RETURN ? contact : NULL;
+    pass(1000);
+    lab.is_slow_to_start = false;
+    pass(UPDATE_MS);
+}
+
+#define OUTSIDE(unit)                               \
+    {                                               \
+        CONTACT_PEER, unit, "192.0.2.1", 443, false \
+    }
+
+static void each_contact_is_judged(void **state)
+{
+    static const struct {
+        enum moment moment;
+        struct contact contact;
+        enum point_outcome outcome;
+        const char *words; /* Of the leak, or of the doubt. */
+    } rows[] = {
+        {BEFORE_THE_STOP, {CONTACT_LISTENER, SITE, "", 8080, false}, POINT_FAILED, "on port 8080 of"},
+        {IN_THE_TRIAL, {CONTACT_LISTENER, SITE, "", 40000, true}, POINT_FAILED, "on port 40000/udp of"},
+        {IN_THE_TRIAL, {CONTACT_LISTENER, TASK, "", 8080, false}, POINT_RETURNED, ""},
+        {BEFORE_THE_STOP, OUTSIDE(SITE), POINT_FAILED, "port 443 of 192.0.2.1, outside the cluster"},
+        {BEFORE_THE_STOP,
+         {CONTACT_PEER, DB, "2001:db8::1", 7844, true},
+         POINT_FAILED,
+         "7844/udp of 2001:db8::1"},
+        {BEFORE_THE_STOP, {CONTACT_PEER, SITE, "10.96.0.7", 5432, false}, POINT_RETURNED, ""},
+        {BEFORE_THE_STOP, {CONTACT_PEER, SITE, "no address\n", 443, false}, POINT_RETURNED, ""},
+        {IN_THE_TRIAL, OUTSIDE(SITE), POINT_RETURNED, SITE " has connected to port 443 of 192.0.2.1"},
+        {IN_THE_TRIAL, OUTSIDE(TASK), POINT_RETURNED, TASK " has connected to"},
+        {IN_THE_TRIAL, OUTSIDE(EXTRA), POINT_FAILED, EXTRA " is connected to"},
+        {AT_THE_FAILURE, OUTSIDE(EXTRA), POINT_FAILED, EXTRA " is connected to"},
+        {DURING_THE_RETURN, OUTSIDE(EXTRA), POINT_FAILED, EXTRA " is connected to"},
+        {DURING_THE_RETURN, OUTSIDE(SITE), POINT_RETURNED, SITE " has connected to"},
+        {IN_THE_TRIAL,
+         {CONTACT_NEIGHBOUR, SITE, "proxy.service", 0, false},
+         POINT_FAILED,
+         "proxy.service of"},
+        {IN_THE_TRIAL,
+         {CONTACT_NEIGHBOUR, SITE, "libpod-1.scope", 0, false},
+         POINT_FAILED,
+         "has not started"},
+        {BEFORE_THE_STOP, {CONTACT_NEIGHBOUR, SITE, "", 0, false}, POINT_FAILED, "has not started"},
+        {IN_THE_TRIAL, {CONTACT_NEIGHBOUR, SITE, EXTRA, 0, false}, POINT_RETURNED, ""},
+        {BEFORE_THE_STOP, {CONTACT_HIDDEN, SITE, "", 0, false}, POINT_FAILED, "does not show"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *found = NULL;
+
+        if (i > 0)
+            world_done(w);
+        fail_with_contact(&rows[i].contact, rows[i].moment);
+        found = xasprintf("%s%s", point()->leak, point()->doubt);
+        if (point()->outcome != rows[i].outcome || strstr(found, rows[i].words) == NULL ||
+            (found[0] == '\0') != (rows[i].words[0] == '\0'))
+            fail_msg("row %zu: %s: %s", i, point_outcome_to_string(point()->outcome), found);
+        assert_int_equal(host("a")->asked[MOVE_TASK_EXCHANGE_POINT], rows[i].outcome != POINT_FAILED);
+    }
+}
+
 /* ---- snapshots and new histories ---- */
 
 static char *describe(const struct registry *registry)
@@ -297,8 +357,8 @@ static char *describe(const struct registry *registry)
     const struct registry_point *p = registry_points(registry);
     struct strbuf text = {0};
 
-    strbuf_addf(&text, "%" PRIu64 " %" PRIu64 " %u %s %d %d [%s] [%s] [%s] [%s] %d%d %d", p->id, p->set,
-                p->release, p->unit, p->phase, p->outcome, p->reason, p->remark, p->leak, p->user,
+    strbuf_addf(&text, "%" PRIu64 " %" PRIu64 " %u %s %d %d [%s] [%s] [%s] [%s] [%s] %d%d %d", p->id, p->set,
+                p->release, p->unit, p->phase, p->outcome, p->reason, p->remark, p->leak, p->doubt, p->user,
                 p->is_forced, p->was_opened, registry_open_points(registry) == p);
     strbuf_addf(&text, " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, p->wall_ms, p->stop_wall_ms,
                 p->verdict_wall_ms, p->work_id);
@@ -615,6 +675,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(each_trial_gets_its_verdict),
+        TEST(each_contact_is_judged),
         TEST(a_snapshot_has_each_phase),
         TEST(a_new_history_returns_only_by_a_users_word),
         TEST(a_later_return_needs_the_users_word),

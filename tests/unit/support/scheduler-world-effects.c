@@ -533,7 +533,10 @@ void carry_out(struct world *w, struct effects *effects)
         case EFFECT_SERVICES: do_services(w, effect); break;
         case EFFECT_LOG: w->logs++; break;
         case EFFECT_ANSWER: strlist_copy(&w->answer, &effect->names); break;
-        case EFFECT_ASK_PORTS: points_take_port(w->scheduler, effect->request, (int)w->open_port); break;
+        case EFFECT_ASK_CONTACTS:
+            points_take_contacts(w->scheduler, effect->request, w->contacts_error, w->contact,
+                                 w->contact != NULL && strlist_has(&effect->names, w->contact->unit));
+            break;
         case EFFECT_ASK_URLS: break;
         case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
         case EFFECT_PREPARE: do_prepare(w, effect); break;

@@ -114,7 +114,6 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     report->preparing = xstrdup(item->preparing != NULL ? item->preparing : "");
     report->last_exit = xstrdup(item->last_exit != NULL ? item->last_exit : "");
     report->leak = xstrdup(item->leak != NULL ? item->leak : "");
-    report->networks = xstrdup(item->networks != NULL ? item->networks : "");
     report->generation = item->carried_out;
     report->run = item->run;
     report->asked = item->asked;

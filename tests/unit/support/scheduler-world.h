@@ -41,7 +41,7 @@ struct item {
     const char *error;                /* NULL: none. */
     const char *preparing;            /* The progress of a preparation; NULL: there is none. */
     const char *last_exit;            /* NULL: unknown. */
-    const char *leak, *networks;      /* NULL: none. */
+    const char *leak;                 /* NULL: none. */
     char hash[UNIT_HASH_SIZE];        /* Of its file; "": unknown. */
     char wanted_hash[UNIT_HASH_SIZE]; /* The assigned one, if the world has 'hashes'. */
 };
@@ -117,10 +117,11 @@ struct world {
     struct strlist settled;   /* Names in EFFECT_SETTLED since world_forget(). */
     struct watched watched[16];
     size_t watched_count;
-    struct strlist answer; /* Of the last EFFECT_ANSWER. */
-    FILE *transcript;      /* All effects as text; may be NULL. */
-    uint64_t chance;       /* The state of the random generator. */
-    unsigned open_port;    /* On which each unit listens, although it does not announce it; 0: none. */
+    struct strlist answer;         /* Of the last EFFECT_ANSWER. */
+    FILE *transcript;              /* All effects as text; may be NULL. */
+    uint64_t chance;               /* The state of the random generator. */
+    const struct contact *contact; /* Each machine that is asked for its unit lists it; NULL: none. */
+    const char *contacts_error;    /* The machines respond with this instead; NULL: they do not. */
     void (*on_move_task)(const struct effect *effect); /* May be NULL. It must not call the scheduler. */
 };
 

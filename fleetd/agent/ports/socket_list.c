@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/ports/socket_list.h"
+
+#include <linux/inet_diag.h>
+#include <linux/rtnetlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/tcp.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+
+#define ROOT_GROUP_ID 1 /* Old kernels name it for all sockets if the controller net_cls is in use. */
+#define REPLY_SIZE    32768
+
+void socket_list_add(struct socket_list *list, const struct owned_socket *socket)
+{
+    GROW(list->items, list->capacity, list->count + 1);
+    list->items[list->count++] = *socket;
+}
+
+void socket_list_done(struct socket_list *list)
+{
+    free(list->items);
+    *list = (struct socket_list){0};
+}
+
+static struct in6_addr read_address(uint8_t family, const uint32_t words[static 4])
+{
+    struct in6_addr address = {.s6_addr32 = {0, 0, htonl(0xffff), words[0]}};
+
+    if (family == AF_INET6)
+        memcpy(&address, words, sizeof address);
+    return address;
+}
+
+static struct owned_socket read_reply(struct nlmsghdr *header)
+{
+    struct inet_diag_msg *reply = NLMSG_DATA(header);
+    int left = (int)(header->nlmsg_len - NLMSG_LENGTH(sizeof *reply));
+    uint64_t group = 0;
+
+    for (struct rtattr *item = (struct rtattr *)(reply + 1); RTA_OK(item, left); item = RTA_NEXT(item, left))
+        if (item->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(item) == sizeof group)
+            memcpy(&group, RTA_DATA(item), sizeof group);
+    return (struct owned_socket){.row = {.address = read_address(reply->idiag_family, reply->id.idiag_src),
+                                         .peer = read_address(reply->idiag_family, reply->id.idiag_dst),
+                                         .port = ntohs(reply->id.idiag_sport),
+                                         .peer_port = ntohs(reply->id.idiag_dport),
+                                         .listens = reply->idiag_state == TCP_LISTEN,
+                                         .is_connected = reply->idiag_state == TCP_ESTABLISHED,
+                                         .inode = reply->idiag_inode},
+                                 .uid = reply->idiag_uid,
+                                 .group = group != ROOT_GROUP_ID ? group : 0};
+}
+
+bool socket_list_ask(struct socket_list *list, uint8_t family, uint8_t protocol, uint32_t states,
+                     unsigned port)
+{
+    const struct {
+        struct nlmsghdr header;
+        struct inet_diag_req_v2 body;
+    } query = {
+        {.nlmsg_len = sizeof query,
+         .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+         .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
+        {.sdiag_family = family,
+         .sdiag_protocol = protocol,
+         .idiag_states = states,
+         .id.idiag_sport = htons((uint16_t)port)},
+    };
+    _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    _cleanup_(freep) struct nlmsghdr *buffer = xmalloc(REPLY_SIZE);
+    ssize_t size;
+
+    if (fd < 0 || send(fd, &query, sizeof query, 0) < 0)
+        return false;
+    while ((size = recv(fd, buffer, REPLY_SIZE, MSG_DONTWAIT)) > 0)
+        for (struct nlmsghdr *header = buffer; NLMSG_OK(header, (size_t)size);
+             header = NLMSG_NEXT(header, size)) {
+            struct owned_socket found;
+
+            if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY) /* The end, or an error. Both begin with a code. */
+                return *(const int *)NLMSG_DATA(header) == 0;
+            found = read_reply(header);
+            if (port == 0 || found.row.port == port)
+                socket_list_add(list, &found);
+        }
+    return false;
+}

@@ -1,9 +1,0 @@
-/* SPDX-License-Identifier: Apache-2.0 */
-/* Carries out EFFECT_ASK_PORTS: sends the query to its machine, and gives the scheduler the reply. */
-#pragma once
-
-#include "fleetd/scheduler/effects.h"
-
-struct leader;
-
-void leader_ask_ports(struct leader *leader, const struct effect *effect);
