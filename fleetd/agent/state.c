@@ -172,7 +172,7 @@ void agent_unit_set_busy(struct agent *agent, struct local_unit *unit, bool prep
 
 void agent_unit_set_idle(struct agent *agent, struct local_unit *unit)
 {
-    unit->work.busy = false;
+    unit->work.busy = unit->job.is_requested = false;
     set_preparing(agent, unit, false);
     agent_unit_mark_dirty(agent, unit);
 }

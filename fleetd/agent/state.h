@@ -212,6 +212,7 @@ struct unit_job {
     uint64_t stopped_generation;                   /* Its stop is done: leave alone what was started since. */
     uint64_t ending_generation;                    /* The generation for which a stop was requested. */
     char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
+    bool is_requested;                             /* systemd has not answered the start yet. */
     bool signalled;                                /* systemd has signalled a state since the last start. */
     bool unstoppable;                              /* systemd has permanently refused to stop the unit. */
     bool is_queued; /* The inactive unit has a job from elsewhere, such as the restart of a unit that it

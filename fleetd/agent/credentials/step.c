@@ -122,6 +122,12 @@ static bool has_revision(const struct preparation *p)
     return p->unit != NULL && revision_has_hash(p->unit->written, p->assignment->hash);
 }
 
+/* The states show a start only later, but it takes the values that the unit has now. */
+static bool is_starting(const struct local_unit *unit)
+{
+    return unit->job.is_requested || unit->job.type == AGENT_JOB_START;
+}
+
 /* Whether the assignment leaves a started unit alone, so that it keeps the values that it has. */
 static bool goes_on(const struct preparation *p)
 {
@@ -139,7 +145,9 @@ static bool goes_on(const struct preparation *p)
         return false;
     if (unit->record.kept && unit->lease.has_ended)
         return true; /* The next lease starts it again, without waiting for this step. */
-    return unit->record.asked == share->generation || !unit->state.known || !agent_unit_is_down(unit);
+    if (unit->record.asked == share->generation || !unit->state.known)
+        return true;
+    return is_starting(unit) || !agent_unit_is_down(unit);
 }
 
 static bool has_all_files(const struct offer *offer)

@@ -129,6 +129,7 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
         agent_unit_save_record(agent, unit);
     }
     agent_records_flush(&agent->records); /* fleetd may be killed before the answer. */
+    unit->job.is_requested = true;
     unit->job.signalled = false;
     unit->outside.is_own_start = true;
     unit->job.asked_us = uv_hrtime() / 1000;

@@ -2,6 +2,7 @@
 /* Incidents with restored backups, and with units that could run apart from their data. */
 #include <config.h>
 
+#include "raftstore/registry/events/problems.h"
 #include "tests/unit/support/incident.h"
 
 #define DB     "db.service"
@@ -40,6 +41,27 @@ static void a_restore_brings_a_lease_back(unsigned variant)
     restore(&backup, "123");
     assert_non_null(process_on(3, DB));
     assert_true(process_on(3, DB)->under_lease);
+}
+
+/* The new lease starts the unit while its assignment is being prepared. So the process has the value that the
+ * restore has lost, and its machine must not report the backup's. */
+static void a_start_by_the_lease_hides_no_lost_value(unsigned variant)
+{
+    struct strbuf backup = {0};
+    bool has_lost_value;
+
+    set_credential("key", "old");
+    apply_with_file(DB, SERVICE(1) "ImportCredential=key\n" X_FLEET "MachineID=h03\nOnDisconnect=stop\n");
+    pass(REST_MS);
+    sim_backup_make(&backup);
+    set_credential("key", "lost");
+    pass(REST_MS);
+    restore(&backup, "12");
+    sim_fleetd_start(HOST(3));
+    pass(REST_MS);
+    assert_non_null(process_on(3, DB));
+    has_lost_value = str_has_suffix(process_on(3, DB)->credentials.items[0], "lost");
+    assert_int_equal(registry_problem(sim_truth(), "credential-missing", DB, "") != NULL, has_lost_value);
 }
 
 static void a_unit_that_has_returned_since_the_backup_keeps_its_home(unsigned variant)
@@ -99,6 +121,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         INCIDENT(a_restore_brings_a_lease_back, 2),
+        INCIDENT(a_start_by_the_lease_hides_no_lost_value, 16),
         INCIDENT(a_unit_that_has_returned_since_the_backup_keeps_its_home, 2),
         INCIDENT(a_drain_brings_a_reader_to_its_data, 2),
         INCIDENT(a_timer_follows_data_that_is_first_written_after_a_restore, 2),

@@ -53,6 +53,18 @@ json_t *unit_to_apply(const char *unit, const char *text, const char *desired)
                      swarm_options_of(file), "apply", true);
 }
 
+void apply_with_file(const char *unit, const char *text)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    json_t *change = unit_to_apply(unit, text, "launched");
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    swarm_files_add(file, 1);
+    json_object_set_new(change, "options", swarm_options_of(file));
+    request("POST", "files", swarm_files_upload(1));
+    change_units(change, NULL);
+}
+
 void change_units(json_t *first, json_t *second)
 {
     request("POST", "units", json_pack("{s:[o, o*]}", "units", first, second));

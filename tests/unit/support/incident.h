@@ -46,6 +46,7 @@ void request(const char *method, const char *path, json_t *body); /* Takes 'body
 json_t *unit_to_apply(const char *unit, const char *text, const char *desired);
 void change_units(json_t *first, json_t *second); /* In one request. Takes both; 'second' may be NULL. */
 void apply(const char *unit, const char *text);
+void apply_with_file(const char *unit, const char *text); /* Its preparations take some milliseconds. */
 void apply_at_once(const char *unit, const char *text);
 void set_desired(const char *unit, const char *desired);
 void restart(const char *unit, bool at_once);
