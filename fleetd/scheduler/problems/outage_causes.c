@@ -35,31 +35,37 @@ bool outage_has_unheard_copy(const struct scheduler *scheduler, const struct reg
     return false;
 }
 
-static bool may_work(const struct scheduler *scheduler, const struct registry_unit *instance)
+/* An unheard machine counts by its last report. */
+static bool has_working_copy(const struct scheduler *scheduler, const struct registry_unit *instance)
 {
     HOST_FOREACH (host, host_index_holders(&scheduler->index, instance->name)) {
         const struct scheduler_report *report = host_report(host, instance->name);
 
-        if (host->state == MACHINE_READY && copy_serves(report) && !copy_has_stopped_serving(report))
+        if (host->state != MACHINE_READY && !is_unheard(host->state))
+            continue;
+        if (copy_serves(report) && !copy_has_stopped_serving(report))
             return true;
     }
-    return outage_has_unheard_copy(scheduler, instance);
+    return false;
 }
 
-/* Whether the service or template is started, and has no working copy. */
-static bool is_down(const struct scheduler *scheduler, const struct registry_unit *unit)
+/* Of a service or template. */
+static enum outage_sign sign_of(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_unit *instance;
-    bool is_started = false;
+    enum outage_sign sign = OUTAGE_SIGN_NONE;
 
     for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++) {
         if (instance->desired != UNIT_STATE_LAUNCHED || instance->requirements->job.ends)
             continue;
-        if (may_work(scheduler, instance))
-            return false;
-        is_started = true;
+        if (has_working_copy(scheduler, instance))
+            return OUTAGE_SIGN_NONE;
+        if (outage_has_unheard_copy(scheduler, instance))
+            sign = OUTAGE_SIGN_UNKNOWN;
+        else if (sign == OUTAGE_SIGN_NONE)
+            sign = OUTAGE_SIGN_DOWN;
     }
-    return is_started;
+    return sign;
 }
 
 /* ---- related units ---- */
@@ -168,19 +174,25 @@ static struct related list_proxies(const struct registry *registry)
     return proxies;
 }
 
-static bool are_all_down(const struct scheduler *scheduler, const struct related *related)
+/* One working unit suffices. */
+static enum outage_sign best_sign(const struct scheduler *scheduler, const struct related *related)
 {
-    for (size_t i = 0; i < related->count; i++)
-        if (!is_down(scheduler, related->units[i]))
-            return false;
-    return related->count > 0;
+    enum outage_sign best = related->count > 0 ? OUTAGE_SIGN_DOWN : OUTAGE_SIGN_NONE;
+
+    for (size_t i = 0; i < related->count && best != OUTAGE_SIGN_NONE; i++) {
+        const enum outage_sign sign = sign_of(scheduler, related->units[i]);
+
+        if (sign < best)
+            best = sign;
+    }
+    return best;
 }
 
-bool outage_lacks_proxy(const struct scheduler *scheduler)
+enum outage_sign outage_sign_of_proxies(const struct scheduler *scheduler)
 {
     const struct related proxies = list_proxies(scheduler->registry);
 
-    return are_all_down(scheduler, &proxies);
+    return best_sign(scheduler, &proxies);
 }
 
 /* ---- problems ---- */
@@ -253,7 +265,7 @@ struct outage_causes outage_find_causes(const struct scheduler *scheduler,
                                         const struct registry_unit *publisher)
 {
     const struct related proxies = list_proxies(scheduler->registry);
-    const bool lacks_proxy = are_all_down(scheduler, &proxies);
+    const bool lacks_proxy = best_sign(scheduler, &proxies) == OUTAGE_SIGN_DOWN;
     struct related related = {.registry = scheduler->registry};
     struct outage_causes causes = {0};
 
@@ -263,12 +275,14 @@ struct outage_causes outage_find_causes(const struct scheduler *scheduler,
     add_unit(scheduler, &causes, publisher);
     for (size_t i = 1; i < related.count; i++) {
         const struct registry_unit *unit = related.units[i];
+        const enum outage_sign sign = sign_of(scheduler, unit);
 
+        causes.has_unknown_need = causes.has_unknown_need || sign == OUTAGE_SIGN_UNKNOWN;
         if (unit->requirements->job.ends) {
             /* A failed job keeps the site only from starting. */
-            if (is_down(scheduler, publisher))
+            if (sign_of(scheduler, publisher) == OUTAGE_SIGN_DOWN)
                 add_unit(scheduler, &causes, unit);
-        } else if (is_down(scheduler, unit)) {
+        } else if (sign == OUTAGE_SIGN_DOWN) {
             causes.down_need = causes.down_need ?: unit;
             add_unit(scheduler, &causes, unit);
         } else if (reports_error(scheduler->registry, unit)) {

@@ -137,6 +137,8 @@ static void find_failing_visits(const struct scheduler *scheduler, const struct 
     const struct outage_causes causes = outage_find_causes(scheduler, publisher);
     struct finding *finding;
 
+    if (causes.has_unknown_need)
+        findings_add_unknown(out, PROBLEM_SITE_DOWN, "");
     if (causes.down_need == NULL)
         return;
     finding = add_outage(
@@ -153,6 +155,7 @@ void outages_find(const struct scheduler *scheduler, const char *name, struct fi
     _cleanup_(strlist_done) struct strlist known = {0}, pages = {0}, down = {0};
     const struct publish_rules *rules;
     struct url_sight first = {0};
+    enum outage_sign proxies;
     bool is_unknown = false;
 
     if (publisher == NULL || registry_wanted_requirements(publisher)->publish.count == 0 ||
@@ -178,16 +181,17 @@ void outages_find(const struct scheduler *scheduler, const char *name, struct fi
     }
     if (known.count == 0)
         return;
+    proxies = outage_sign_of_proxies(scheduler);
     if (down.count > 0)
         add_failing_copies(scheduler, publisher, first, &down, out);
-    else if (outage_lacks_proxy(scheduler))
+    else if (proxies == OUTAGE_SIGN_DOWN)
         add_outage(out, xstrdup("no proxy works on any machine"), &known,
                    grace_of(scheduler, publisher, first))
             ->advice = xstrdup("fleetctl list-applications");
     else if (pages.count > 0 && problems_proxy_reports_failure(scheduler, name))
         find_failing_visits(scheduler, publisher, &pages, out);
     /* A new leader cannot tell yet whether the proxies and the site's services work. */
-    if (is_unknown || scheduler->index.expected_count > 0)
+    if (is_unknown || proxies == OUTAGE_SIGN_UNKNOWN || scheduler->index.expected_count > 0)
         findings_add_unknown(out, PROBLEM_SITE_DOWN, "");
 }
 

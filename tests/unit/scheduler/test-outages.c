@@ -250,6 +250,55 @@ static void test_an_outage_ends_only_with_a_good_response(void **state)
     world_done(&w);
 }
 
+/* The broken unit may work on a machine that does not report, but nothing shows that it does. */
+static void test_an_outage_outlasts_the_silence_of_its_cause(void **state)
+{
+    static const struct {
+        void (*fault)(struct world *w);
+        const char *machine, *unit;
+    } rows[] = {{loses_its_proxy, "c", PROXY}, {fails_for_visitors_without_database, "b", DB}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct world w;
+        uint64_t since_wall_ms;
+
+        begin(&w, 200);
+        rows[i].fault(&w);
+        advance(&w, 15000);
+        since_wall_ms = outage(&w)->since_wall_ms;
+        is_stopped(&w, rows[i].machine);
+        responds(&w, 200);
+        advance(&w, 2000);
+        if (outage(&w) == NULL)
+            fail_msg("the outage of row %zu has ended", i);
+        opens_session(&w, rows[i].machine);
+        advance(&w, 2000);
+        assert_int_equal(outage(&w)->since_wall_ms, since_wall_ms);
+        reports(&w, rows[i].machine, rows[i].unit, "active");
+        advance(&w, 2 * QUEUE_LATER_MS);
+        assert_null(outage(&w));
+        world_done(&w);
+    }
+}
+
+static void test_a_silent_proxy_that_has_worked_prolongs_no_outage(void **state)
+{
+    struct world w;
+
+    begin(&w, 200);
+    user_submits(&w, PROXY, PROXY_FILE, LAUNCHED);
+    advance(&w, 2000);
+    reports(&w, "c", PROXY, "active");
+    gives_errors(&w);
+    advance(&w, 25000);
+    assert_non_null(outage(&w));
+    is_stopped(&w, "c");
+    responds(&w, 200);
+    advance(&w, 2000);
+    assert_null(outage(&w));
+    world_done(&w);
+}
+
 static void test_no_problem_ends_with_the_loss_of_its_machine(void **state)
 {
     Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
@@ -286,6 +335,8 @@ int main(void)
         cmocka_unit_test(test_when_a_site_is_down),
         cmocka_unit_test(test_a_site_that_has_never_served_is_not_down),
         cmocka_unit_test(test_an_outage_ends_only_with_a_good_response),
+        cmocka_unit_test(test_an_outage_outlasts_the_silence_of_its_cause),
+        cmocka_unit_test(test_a_silent_proxy_that_has_worked_prolongs_no_outage),
         cmocka_unit_test(test_no_problem_ends_with_the_loss_of_its_machine),
     };
 
