@@ -8,6 +8,8 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/name_set.h"
 #include "raftstore/registry/releases/releases.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/restore_points/store.h"
@@ -111,6 +113,47 @@ static void forget_ended(struct registry *registry, uint64_t set)
             points_forget(registry, point);
 }
 
+/* The IDs that the application gives up with the command. Another application may only lose some units to it,
+ * and keeps its ID. */
+static void list_former_sets(const struct registry *registry, const Fleet__ChangeUnits *command, uint64_t set,
+                             struct name_set *ret)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    for (size_t i = 0; i < command->n_changes; i++) {
+        const struct registry_unit *unit = registry_unit(registry, command->changes[i]->name);
+
+        if (unit == NULL || unit->set == 0 || command->changes[i]->set != set)
+            continue;
+        registry_set_key(unit->set, id);
+        name_set_add(ret, id);
+    }
+    for (size_t i = 0; i < command->n_changes; i++) {
+        registry_set_key(command->changes[i]->set, id);
+        name_set_remove(ret, id);
+    }
+}
+
+/* The application may get a new ID, or further units. A unit that it prunes still has the former ID. */
+static void record_newcomers(const struct registry *registry, struct registry_point *point,
+                             const Fleet__ChangeUnits *command)
+{
+    _cleanup_(name_set_done) struct name_set former = {0};
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    list_former_sets(registry, command, point->set, &former);
+    for (size_t i = 0; i < command->n_changes; i++) {
+        const Fleet__UnitChange *change = command->changes[i];
+        const struct registry_unit *unit = registry_unit(registry, change->name);
+
+        if (unit == NULL)
+            continue;
+        registry_set_key(unit->set, id);
+        if (change->set == point->set || (change->destroy && name_set_has(&former, id)))
+            record(point, unit);
+    }
+}
+
 static void begin(struct registry *registry, const Fleet__ChangeUnits *command,
                   const Fleet__UnitChange *change)
 {
@@ -128,15 +171,7 @@ static void begin(struct registry *registry, const Fleet__ChangeUnits *command,
     point->wall_ms = registry->wall_ms;
     registry_set_string(&point->unit, change->name);
     record_application(registry, point, set);
-    for (size_t i = 0; i < command->n_changes;
-         i++) { /* The application may get a new ID, or further units. */
-        const Fleet__UnitChange *other = command->changes[i];
-        const struct registry_unit *member = registry_unit(registry, other->name);
-
-        if (member != NULL && (other->set == set || (other->destroy && unit != NULL &&
-                                                     member->set == unit->set && unit->set != 0)))
-            record(point, member);
-    }
+    record_newcomers(registry, point, command);
 }
 
 void registry_points_begin(struct registry *registry, const Fleet__ChangeUnits *command)

@@ -49,7 +49,7 @@ static void apply(struct world *world, const char *more, const char *request_id,
                                                "folder", 0, "desiredState", "launched", "options",
                                                options_of(va_arg(ap, const char *))));
     va_end(ap);
-    json_object_update_new(
+    json_object_update_missing_new(
         body, json_pack("{s:o, s:[s], s:[s]}", "units", units, "folders", "/wiki", "origins", "a"));
     if (post(world, V1 "/units", body, request_id) != 200)
         fail_msg("%s", world->body);
@@ -299,6 +299,21 @@ static void an_ended_point_says_why(void **state)
     assert_has(world, "has ended (it is seven days old); to bring back a backup: fleetctl restore wiki/");
 }
 
+/* The directory has moved, so the application gets another ID. Only its new unit asks for the point. */
+static void a_moved_application_prunes_after_its_verdict(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, "{\"prune\":true,\"folders\":[\"/srv/docs\"]}", NULL, "new.service",
+          RUNS(2) "[X-Fleet]\nRollbackWithState=yes\n", WEB, WIKI(1), MIGRATE, JOB(1), NULL);
+    assert_string_equal(point_of(world)->unit, "new.service");
+    assert_non_null(registry_unit(world->registry, OLD));
+    reach(world, POINT_TRYING, "");
+    assert_int_equal(undo(world, WITH_STATE, NULL), 200);
+    reach(world, POINT_ENDED, "");
+    assert_int_equal(registry_unit(world->registry, OLD)->desired, UNIT_STATE_LAUNCHED);
+}
+
 static unsigned start(struct world *world, const char *name)
 {
     return post(world, V1 "/units",
@@ -407,6 +422,7 @@ int main(void)
         cmocka_unit_test(a_rollback_discards_writes_only_by_request),
         cmocka_unit_test(only_a_release_starts_what_a_return_has_unloaded),
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
+        TEST_WIKI(a_moved_application_prunes_after_its_verdict),
         TEST_WIKI(an_added_migration_gets_a_point),
         TEST_WIKI(the_advice_is_no_rollback_that_is_refused),
         TEST_WIKI(a_late_abort_discards_nothing),
