@@ -20,7 +20,7 @@ static const struct registry_point *find_newest(const struct registry *registry,
 
     for (const struct registry_point *point = registry_points(registry); point != NULL; point = point->next)
         if (point->set == set && (release == 0 || point->release == release) &&
-            (newest == NULL || point->verdict_wall_ms >= newest->verdict_wall_ms))
+            (newest == NULL || point->verdict_version >= newest->verdict_version))
             newest = point;
     return newest;
 }

@@ -144,6 +144,7 @@ static void decide(struct registry *registry, struct registry_point *point, enum
 {
     point->outcome = outcome;
     point->verdict_wall_ms = registry->wall_ms;
+    point->verdict_version = registry->version;
     registry_set_string(&point->reason, reason);
 }
 

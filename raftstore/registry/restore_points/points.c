@@ -292,7 +292,7 @@ const struct registry_point *registry_undone_point(const struct registry *regist
     for (const struct registry_point *point = registry->points; point != NULL && member != NULL;
          point = point->next)
         if (point->set == member->set && point->outcome == POINT_UNDONE && point->was_opened &&
-            (undone == NULL || point->verdict_wall_ms >= undone->verdict_wall_ms))
+            (undone == NULL || point->verdict_version >= undone->verdict_version))
             undone = point;
     if (undone == NULL)
         return NULL;
@@ -324,8 +324,7 @@ static bool has_taken_back(const struct registry_point *point, const struct regi
 {
     if (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE)
         return false;
-    return release->number == point->release ||
-           (point->was_opened && release->wall_ms < point->verdict_wall_ms);
+    return release->number == point->release || (point->was_opened && release->id < point->verdict_version);
 }
 
 int point_check_start(const struct registry *registry, const struct registry_unit *unit, struct err *err)

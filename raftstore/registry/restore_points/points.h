@@ -78,6 +78,7 @@ struct registry_point {
     bool is_forced;
     bool was_opened; /* Visitors have reached the new revisions, and mirrors have copied their data. */
     uint64_t wall_ms, stop_wall_ms, verdict_wall_ms; /* 0: not yet. */
+    uint64_t verdict_version;                        /* Orders verdicts and releases; clocks cannot. */
     uint64_t work_id;                                /* In the names of the work directories. */
     struct name_map units;                           /* struct point_unit */
     uint64_t *parts;                                 /* The ids of its moves of the kind MOVE_POINT. */

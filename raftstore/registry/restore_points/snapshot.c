@@ -11,7 +11,7 @@
 
 #define NUMBER_FIELDS(F)                                                                              \
     F(set), F(release), F(is_forced), F(was_opened), F(wall_ms), F(stop_wall_ms), F(verdict_wall_ms), \
-        F(work_id)
+        F(verdict_version), F(work_id)
 #define TEXT_FIELDS(F) F(unit), F(reason), F(remark), F(leak), F(doubt), F(user)
 #define ENTRY_FIELDS(F) \
     F(revision), F(is_changed), F(is_switched), F(is_removed), F(is_waiting), F(was_healthy)

@@ -320,6 +320,31 @@ static unsigned start(struct world *world, const char *name)
                 json_pack("{s:[{s:s, s:s}]}", "units", "name", name, "desiredState", "launched"), NULL);
 }
 
+/* The leaders of the release and of the return may have any clocks. */
+static void a_clock_decides_no_start_after_a_return(void **state)
+{
+    for (unsigned is_ahead = 0; is_ahead <= 1; is_ahead++) {
+        struct world *world;
+
+        setup((void **)&world);
+        apply(world, "{}", NULL, WEB, WIKI(2), NULL);
+        reach(world, POINT_KEPT, "");
+        world->booted_wall_ms = is_ahead ? 1900000000000 : 0;
+        apply(world, "{}", NULL, "new.service", RUNS(2), WEB, WIKI(2), NULL);
+        assert_int_equal(undo(world, "{\"withState\":true,\"release\":1,\"force\":true}", NULL), 200);
+        world->now_ms += 1000;
+        reach(world, POINT_ENDED, "");
+        assert_int_equal(start(world, "new.service"), 409);
+
+        world->booted_wall_ms = 0;
+        apply(world, "{}", NULL, "new.service", RUNS(3), WEB, WIKI(1), NULL);
+        post(world, V1 "/units", json_pack("{s:[{s:s, s:b}]}", "units", "name", "new.service", "stop", 1),
+             NULL);
+        assert_int_equal(start(world, "new.service"), 200);
+        world_teardown((void **)&world);
+    }
+}
+
 static void only_a_release_starts_what_a_return_has_unloaded(void **state)
 {
     for (enum point_phase phase = POINT_TRYING; phase <= POINT_KEPT; phase++) {
@@ -422,6 +447,7 @@ int main(void)
         cmocka_unit_test(a_rollback_discards_writes_only_by_request),
         cmocka_unit_test(only_a_release_starts_what_a_return_has_unloaded),
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
+        cmocka_unit_test(a_clock_decides_no_start_after_a_return),
         TEST_WIKI(a_moved_application_prunes_after_its_verdict),
         TEST_WIKI(an_added_migration_gets_a_point),
         TEST_WIKI(the_advice_is_no_rollback_that_is_refused),

@@ -360,8 +360,8 @@ static char *describe(const struct registry *registry)
     strbuf_addf(&text, "%" PRIu64 " %" PRIu64 " %u %s %d %d [%s] [%s] [%s] [%s] [%s] %d%d %d", p->id, p->set,
                 p->release, p->unit, p->phase, p->outcome, p->reason, p->remark, p->leak, p->doubt, p->user,
                 p->is_forced, p->was_opened, registry_open_points(registry) == p);
-    strbuf_addf(&text, " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, p->wall_ms, p->stop_wall_ms,
-                p->verdict_wall_ms, p->work_id);
+    strbuf_addf(&text, " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, p->wall_ms,
+                p->stop_wall_ms, p->verdict_wall_ms, p->verdict_version, p->work_id);
     NAME_MAP_FOREACH (const struct point_unit, u, &p->units)
         strbuf_addf(&text, " %s %s %u %d %d %d%d%d%d%d", name_map_name(u), u->hash, u->revision, u->state,
                     u->finished, u->is_changed, u->is_switched, u->is_removed, u->is_waiting, u->was_healthy);
