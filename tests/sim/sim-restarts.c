@@ -107,7 +107,16 @@ static void on_base_back(void *data, bool lost)
     sim_systemd_signal(systemd, SIM_BASE, SIM_ACTIVE, 0);
 }
 
-/* BindsTo= stops a unit at once. Requires= passes the next restart on, which then fails. */
+static bool is_hit_by_crash(const struct sim_unit *unit)
+{
+    if (unit->state == SIM_ACTIVATING && unit->job == SIM_JOB_START && !unit->awaits_restart)
+        return has_line(unit, SIM_BINDS_TO);
+    return unit->state == SIM_ACTIVE && unit->job == SIM_JOB_NONE &&
+           (has_line(unit, SIM_BINDS_TO) || has_line(unit, SIM_REQUIRES));
+}
+
+/* BindsTo= stops a unit at once, also during its start. Requires= passes the next restart on, which then
+ * fails. */
 void sim_base_crashes(struct sim_host *host, uint64_t ms)
 {
     struct systemd *systemd = host->systemd;
@@ -121,8 +130,7 @@ void sim_base_crashes(struct sim_host *host, uint64_t ms)
     systemd->base.left_us = sim_stamp_us(systemd, 2);
     sim_after(ms, SIM_HOST, host, on_base_back, systemd);
     LL_FOREACH (systemd->units, unit) {
-        if (unit->state != SIM_ACTIVE || unit->job != SIM_JOB_NONE ||
-            !(has_line(unit, SIM_BINDS_TO) || has_line(unit, SIM_REQUIRES)))
+        if (!is_hit_by_crash(unit))
             continue;
         sim_law_failed(host, unit);
         sim_unit_job(systemd, unit, has_line(unit, SIM_BINDS_TO) ? SIM_JOB_STOP : SIM_JOB_RESTART);
