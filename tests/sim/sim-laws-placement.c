@@ -256,11 +256,15 @@ static bool is_machine_given_up(const struct registry_unit *unit, uint64_t term)
 {
     const struct sim_host *host = sim_host_by_id(unit->target);
     const struct host_facts *facts = &laws.hosts[host->index];
+    const struct registry_machine *machine = registry_machine(laws.truth, unit->target);
 
+    /* A user's metadata gives a removed machine a record again. */
+    if (machine == NULL || !machine->registered)
+        return true;
     return (facts->lost_term == term && facts->lost_ms > 0) || host->lies ||
-           registry_machine(laws.truth, unit->target) == NULL || facts->removed_version >= unit->generation ||
-           facts->joined_version > unit->generation || facts->drained_version >= unit->generation ||
-           host->shutdown != SIM_UP || (sim_unit_stops(unit) && facts->hung_term == term);
+           facts->removed_version >= unit->generation || facts->joined_version > unit->generation ||
+           facts->drained_version >= unit->generation || host->shutdown != SIM_UP ||
+           (sim_unit_stops(unit) && facts->hung_term == term);
 }
 
 /* Whether a rollout has just given the unit a revision with rules that count only when a unit is placed. */
