@@ -210,6 +210,7 @@ void sim_note_places(void)
 void sim_law_shut_down(const struct sim_host *host)
 {
     laws.hosts[host->index].drained_version = registry_version(laws.truth);
+    laws.hosts[host->index].shutdown_ms = sim.now_ms;
 }
 
 /* Whether the same decision places a unit on the machine that replaces this one. */

@@ -17,6 +17,7 @@ struct host_facts {
     uint64_t removed_version;    /* Its last removal. */
     uint64_t joined_version;     /* When it last became a member. */
     uint64_t drained_version;    /* The last version in which it was drained or shut down. */
+    uint64_t shutdown_ms;        /* When a shutdown has last begun, or was given up. */
     bool doubled;                /* A copy was accepted, and the host ran on. */
 };
 

@@ -111,13 +111,21 @@ static bool is_vouched_for(const struct sim_host *host)
     return machine == NULL || machine->lost_confirmed || laws.hosts[host->index].removed_version > 0;
 }
 
+/* The leader hears only after a moment that a shutdown was given up. The unit's stop must be under way then.
+ */
+static bool is_left_to_shutdown(const struct sim_host *host, const struct sim_unit *unit)
+{
+    return host->shutdown != SIM_UP ||
+           (sim.now_ms < laws.hosts[host->index].shutdown_ms + 1000 && unit->job == SIM_JOB_STOP);
+}
+
 static void check_ended(const struct pursuit *pursuit, const char *name)
 {
     for (unsigned i = 0; i < swarm.host_count; i++) {
         const struct sim_unit *unit = sim_systemd_unit(&sim.hosts[i], name);
 
         if (unit == NULL || !unit->running || is_vouched_for(&sim.hosts[i]) ||
-            sim.hosts[i].shutdown != SIM_UP)
+            is_left_to_shutdown(&sim.hosts[i], unit))
             continue;
         /* A host that stands still outlasts its lease (docs/design/leases.md). */
         if (unit->under_lease &&
