@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/records.h"
+#include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/replicas.h"
@@ -85,12 +86,13 @@ static bool has_run(const struct scheduler *scheduler, const struct registry_uni
 
 /* Whether the host has started the unit. A fleetd that ends before systemd's response has only noted its
  * request. Each launch of a job waits again. */
-static bool is_started_on(const struct host *host, const struct registry_unit *unit)
+static bool is_started_on(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit)
 {
     const struct scheduler_report *report = host_report(host, unit->name);
     const bool runs_by_request = copy_may_run(report) && copy_was_started_for(report, unit->generation);
 
-    return (copy_is_launched(report) || runs_by_request) &&
+    return (starts_count_launch(scheduler->registry, report) || runs_by_request) &&
            (!unit->requirements->job.run_once || unit->requirements->service.jobs.count == 0 ||
             copy_has_reached(report, unit->runs.launch));
 }
@@ -100,9 +102,9 @@ static bool is_started(const struct scheduler *scheduler, const struct registry_
     const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
 
     if (!unit->requirements->global)
-        return is_started_on(host_find(scheduler->hosts, unit->target), unit);
+        return is_started_on(scheduler, host_find(scheduler->hosts, unit->target), unit);
     HOST_FOREACH (host, holders)
-        if (is_started_on(host, unit))
+        if (is_started_on(scheduler, host, unit))
             return true;
     return false;
 }
@@ -195,7 +197,7 @@ char *scheduler_awaited_need(const struct scheduler *scheduler, const struct hos
 {
     _cleanup_(strlist_done) struct strlist needs = {0};
 
-    if (unit->desired != UNIT_STATE_LAUNCHED || is_started_on(host, unit))
+    if (unit->desired != UNIT_STATE_LAUNCHED || is_started_on(scheduler, host, unit))
         return NULL;
     if (host == NULL) {
         scheduler_add_blocking_needs(scheduler, unit, &needs);

@@ -7,9 +7,16 @@
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 
-static bool is_started(const struct registry_unit *unit, const struct scheduler_report *report)
+bool starts_count_launch(const struct registry *registry, const struct scheduler_report *report)
 {
-    return copy_is_launched(report) && copy_has_reached(report, unit->runs.launch);
+    return copy_is_launched(report) &&
+           (copy_may_run(report) || !registry_is_lost_version(registry, report->generation));
+}
+
+static bool is_started(const struct scheduler *scheduler, const struct registry_unit *unit,
+                       const struct scheduler_report *report)
+{
+    return starts_count_launch(scheduler->registry, report) && copy_has_reached(report, unit->runs.launch);
 }
 
 static bool must_record(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -21,10 +28,10 @@ static bool must_record(const struct scheduler *scheduler, const struct registry
         (unit->requirements->service.needs.count == 0 && !scheduler_depends_on_jobs(scheduler, unit)))
         return false;
     if (!unit->requirements->global)
-        return is_started(unit, scheduler_report(scheduler, unit->target, unit->name));
+        return is_started(scheduler, unit, scheduler_report(scheduler, unit->target, unit->name));
     holders = host_index_holders(&scheduler->index, unit->name);
     HOST_FOREACH (host, holders)
-        if (is_started(unit, host_report(host, unit->name)))
+        if (is_started(scheduler, unit, host_report(host, unit->name)))
             return true;
     return false;
 }

@@ -5,4 +5,8 @@
 
 #include "fleetd/scheduler/state.h"
 
+/* Whether the machine has launched the copy. One that is down, and whose launch a restore has lost, may have
+ * had other needs, so it does not count. 'report' may be NULL. */
+bool starts_count_launch(const struct registry *registry, const struct scheduler_report *report);
+
 extern const struct unit_batch first_starts_batch;

@@ -64,6 +64,25 @@ static void a_start_by_the_lease_hides_no_lost_value(unsigned variant)
     assert_int_equal(registry_problem(sim_truth(), "credential-missing", DB, "") != NULL, has_lost_value);
 }
 
+/* The host has started a later revision, which has failed. That says nothing of the backup's revision. */
+static void a_failed_unit_waits_for_its_job_after_a_restore(unsigned variant)
+{
+    struct strbuf backup = {0};
+
+    apply(DB, SERVICE(1) X_FLEET "MachineID=h03\nNeeds=migrate.service\n");
+    pass(5000);
+    sim_backup_make(&backup);
+    apply(DB, "[Service]\nExecStart=" SIM_FALSE "\n" X_FLEET "MachineID=h03\n");
+    pass(REST_MS);
+    watch_units(DB);
+    restore(&backup, "123");
+    assert_null(process_on(3, DB));
+    assert_int_equal(watched.starts, 0);
+    apply("migrate.service", SERVICE(1) "Type=oneshot\n" X_FLEET "RunOnce=yes\n");
+    pass(REST_MS);
+    assert_non_null(process_on(3, DB));
+}
+
 static void a_unit_that_has_returned_since_the_backup_keeps_its_home(unsigned variant)
 {
     struct strbuf backup = {0};
@@ -122,6 +141,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         INCIDENT(a_restore_brings_a_lease_back, 2),
         INCIDENT(a_start_by_the_lease_hides_no_lost_value, 16),
+        INCIDENT(a_failed_unit_waits_for_its_job_after_a_restore, 2),
         INCIDENT(a_unit_that_has_returned_since_the_backup_keeps_its_home, 2),
         INCIDENT(a_drain_brings_a_reader_to_its_data, 2),
         INCIDENT(a_timer_follows_data_that_is_first_written_after_a_restore, 2),
