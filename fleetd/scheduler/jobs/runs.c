@@ -353,6 +353,52 @@ static bool may_have_run(const struct scheduler *scheduler, const struct host *h
            (last == NULL || (last->result != RUN_INTERRUPTED && last->generation < unit->runs.launch));
 }
 
+/* A run of which the registry has only the placement. */
+static struct registry_run presumed_run(const struct scheduler *scheduler, const struct host *host,
+                                        const struct registry_unit *unit)
+{
+    struct registry_run run = {
+        .result = RUN_INTERRUPTED,
+        .hash = (char *)unit->content->hash,
+        .begin_wall_ms = unit->placed_wall_ms,
+        .reason = (char *)"its machine went down",
+    };
+
+    make_invocation(unit, registry_machine(scheduler->registry, host->id)->boot_id, run.invocation);
+    return run;
+}
+
+static bool may_lack_run(const struct scheduler *scheduler, const struct host *host,
+                         const struct registry_unit *unit)
+{
+    return scheduler_is_job(unit) && unit->desired == UNIT_STATE_LAUNCHED &&
+           !scheduler_has_open_run(scheduler, unit->name) && may_have_run(scheduler, host, unit);
+}
+
+void scheduler_find_abandoned(struct scheduler *scheduler, struct host *host)
+{
+    const struct registry_unit *unit;
+
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_ARRIVALS ||
+        registry_machine(scheduler->registry, host->id) == NULL)
+        return;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id) {
+        const struct scheduler_report *report = host_report(host, unit->name);
+        struct registry_run run;
+
+        if (streq(unit->target, host->id) || (host->called && !copy_may_run(report)) ||
+            !may_lack_run(scheduler, host, unit))
+            continue;
+        run = presumed_run(scheduler, host, unit);
+        if (report != NULL) { /* So the machine's late report replaces this run. */
+            run.generation = report->generation;
+            run.begin_wall_ms = report->details->present_run.begin_wall_ms;
+            memcpy(run.invocation, report->details->present_run.invocation, INVOCATION_SIZE);
+        }
+        add_run(scheduler, host, unit->name, &run);
+    }
+}
+
 void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
 {
     const char *boot_id = registry_machine(scheduler->registry, host->id)->boot_id;
@@ -361,20 +407,13 @@ void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host)
     if (registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id) {
-        struct registry_run run = {
-            .result = RUN_INTERRUPTED,
-            .hash = (char *)unit->content->hash,
-            .begin_wall_ms = unit->placed_wall_ms,
-            .reason = (char *)"its machine went down",
-        };
+        struct registry_run run;
 
         if (unit->requirements->timer_starts != NULL && streq(unit->target, host->id))
             find_forgotten_of_timer(scheduler, host, unit, boot_id);
-        if (!scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED ||
-            host_report(host, unit->name) != NULL || scheduler_has_open_run(scheduler, unit->name) ||
-            !may_have_run(scheduler, host, unit))
+        if (host_report(host, unit->name) != NULL || !may_lack_run(scheduler, host, unit))
             continue;
-        make_invocation(unit, boot_id, run.invocation);
+        run = presumed_run(scheduler, host, unit);
         add_run(scheduler, host, unit->name, &run);
     }
 }

@@ -41,6 +41,10 @@ void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, con
  * leader has not heard of it. */
 void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host);
 
+/* The machine is about to count as lost. A placement records the runs of the jobs that are still placed
+ * there. This records those of the jobs that have left it with their data. */
+void scheduler_find_abandoned(struct scheduler *scheduler, struct host *host);
+
 void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out);
 void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out);
 void scheduler_init_jobs(struct scheduler *scheduler);

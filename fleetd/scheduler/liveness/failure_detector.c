@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/events/charges.h"
+#include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/move/moves.h"
@@ -225,6 +226,7 @@ static void set_lost(struct scheduler *scheduler, struct host *host, struct effe
     size_t staying;
 
     host->long_lost = machine != NULL && (machine->lost || machine_is_down_as_planned(machine));
+    scheduler_find_abandoned(scheduler, host);
     scheduler_set_host_state(scheduler, host, MACHINE_LOST);
     host_remember_units(host);
     staying = count_staying(scheduler, host);

@@ -83,6 +83,29 @@ static void a_failed_unit_waits_for_its_job_after_a_restore(unsigned variant)
     assert_non_null(process_on(3, DB));
 }
 
+/* The job leaves its machine with the data, before that machine counts as lost. */
+static void a_move_off_a_dead_home_records_the_interrupted_job(unsigned variant)
+{
+    const struct registry_unit *job;
+
+    sim_file_write(HOST(3), SIM_DIRECTORIES, "db", "");
+    running_on_3(DB, SERVICE(1) "StateDirectory=db\nType=oneshot\nEnvironment=" SIM_WORK "600000\n" X_FLEET
+                                "Sticky=yes\nRunOnce=yes\n");
+    sim_power_cut(HOST(3));
+    if (variant % 2 == 1)
+        sim_member_transfer(sim_leader(), NULL);
+    pass(3000);
+    move_to(2);
+    job = registry_unit(sim_truth(), DB);
+    assert_int_equal(job->runs.count, 1);
+    assert_int_equal(job->runs.items[0].result, RUN_INTERRUPTED);
+    assert_string_equal(job->runs.items[0].machine_id, HOST(3)->machine_id);
+    sim_power_on(HOST(3));
+    sim_fleetd_start(HOST(3));
+    pass(REST_MS);
+    assert_int_equal(registry_unit(sim_truth(), DB)->runs.count, 1);
+}
+
 static void a_unit_that_has_returned_since_the_backup_keeps_its_home(unsigned variant)
 {
     struct strbuf backup = {0};
@@ -142,6 +165,7 @@ int main(void)
         INCIDENT(a_restore_brings_a_lease_back, 2),
         INCIDENT(a_start_by_the_lease_hides_no_lost_value, 16),
         INCIDENT(a_failed_unit_waits_for_its_job_after_a_restore, 2),
+        INCIDENT(a_move_off_a_dead_home_records_the_interrupted_job, 4),
         INCIDENT(a_unit_that_has_returned_since_the_backup_keeps_its_home, 2),
         INCIDENT(a_drain_brings_a_reader_to_its_data, 2),
         INCIDENT(a_timer_follows_data_that_is_first_written_after_a_restore, 2),
