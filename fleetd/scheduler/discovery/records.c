@@ -479,6 +479,21 @@ static bool is_closed(const struct registry *registry, const struct service_rule
                           setting != PRIVATE_PORTS_NO, setting == PRIVATE_PORTS_ALL);
 }
 
+/* A machine reports a file with a fixed port as soon as it is written. Until its restart, the process has the
+ * dynamic port of an earlier revision. */
+static bool keeps_dynamic_port(const struct registry *registry, const struct place *place, unsigned announced)
+{
+    const struct registry_unit *owner;
+
+    if (place->ports == NULL || reported_port(place->ports, announced) == 0)
+        return false;
+    owner = registry_history_owner(registry, place->unit);
+    for (size_t i = 0; i < owner->revision_count; i++)
+        if (registry_requirements(place->unit, owner->revisions[i].content)->service.dynamic)
+            return true;
+    return false;
+}
+
 static void add_ports(const struct registry *registry, Fleet__ServiceInstance *instance, const char *service,
                       const struct place *place)
 {
@@ -491,7 +506,7 @@ static void add_ports(const struct registry *registry, Fleet__ServiceInstance *i
         if (!service_has_port(service, instance->unit, rules, &rules->ports[i]))
             continue;
         port = new_port(&rules->ports[i], 0);
-        if (rules->dynamic)
+        if (rules->dynamic || keeps_dynamic_port(registry, place, rules->ports[i].port))
             port->port = dynamic_port(place, rules->ports[i].port);
         port->name = xstrdup(rules->ports[i].name);
         port->is_private = is_closed(registry, rules, &rules->ports[i]);

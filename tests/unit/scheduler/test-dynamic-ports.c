@@ -74,6 +74,22 @@ static void records_follow_the_report_and_the_surge_copy(void **state)
     world_done(&w);
 }
 
+/* The machine reports the new file as soon as it is written, and the old process's ports until the restart.
+ */
+static void a_process_keeps_its_port_until_it_gets_a_fixed_one(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    reports_ports(&w, "active", 20000, 0);
+    user_submits(&w, ONE, FIXED, LAUNCHED);
+    reports_ports(&w, "active", 20000, 0);
+    assert_int_equal(listed_port(&w), 20000);
+    reports_ports(&w, "active", 0, 0);
+    assert_int_equal(listed_port(&w), 80);
+    world_done(&w);
+}
+
 static void a_new_leader_knows_the_ports(void **state)
 {
     struct world w;
@@ -253,6 +269,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_announced_port_is_not_taken),
         cmocka_unit_test(records_follow_the_report_and_the_surge_copy),
+        cmocka_unit_test(a_process_keeps_its_port_until_it_gets_a_fixed_one),
         cmocka_unit_test(a_new_leader_knows_the_ports),
         cmocka_unit_test(an_instance_that_has_stopped_serving_is_the_last_choice),
         cmocka_unit_test(the_gate_rejects_invalid_ports),
