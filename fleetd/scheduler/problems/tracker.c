@@ -117,6 +117,10 @@ static bool is_out_of_sight(const struct scheduler *scheduler, const struct subj
         return false;
     if (unit->requirements->global && problem->machine_id[0] != '\0')
         return is_silent(scheduler, problem->machine_id);
+    /* A new leader cannot tell yet whether the unit waits for that machine. */
+    if (unit->target[0] == '\0' && problem->machine_id[0] != '\0' &&
+        scheduler_machine_state(scheduler, problem->machine_id) == MACHINE_EXPECTED)
+        return true;
     return findings->absent_machine != NULL || (home != NULL && is_silent(scheduler, home->machine_id));
 }
 

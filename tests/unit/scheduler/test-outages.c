@@ -329,6 +329,31 @@ static void test_no_problem_ends_with_the_loss_of_its_machine(void **state)
     world_done(&w);
 }
 
+static void test_a_new_leader_keeps_the_failure_on_a_lost_machine(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, "rival-a.service", ON_A, LAUNCHED);
+    user_submits(&w, "rival-c.service", PLAIN "[X-Fleet]\nMachineID=cccccccc\n", LAUNCHED);
+    user_submits(&w, "lone.service", PLAIN "[X-Fleet]\nConflicts=rival-*\n", LAUNCHED);
+    all_report(&w, "active");
+    fails(&w, "b", "lone.service", "done");
+    advance(&w, 2000);
+    loses_power(&w, "b");
+    advance(&w, 3 * TTL_MS);
+    leads(&w);
+    advance(&w, 500);
+    opens_session(&w, "a");
+    opens_session(&w, "c");
+    for (uint64_t passed = 0; passed < 2 * TTL_MS + 2 * QUEUE_LATER_MS; passed += 500) {
+        assert_int_equal(scheduler_problem_count(w.scheduler, PROBLEM_UNIT_FAILED), 1);
+        advance(&w, 500);
+    }
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -338,6 +363,7 @@ int main(void)
         cmocka_unit_test(test_an_outage_outlasts_the_silence_of_its_cause),
         cmocka_unit_test(test_a_silent_proxy_that_has_worked_prolongs_no_outage),
         cmocka_unit_test(test_no_problem_ends_with_the_loss_of_its_machine),
+        cmocka_unit_test(test_a_new_leader_keeps_the_failure_on_a_lost_machine),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
