@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/homes/sharers.h"
+#include "raftstore/registry/replicas.h"
 #include "raftstore/registry/ties.h"
 #include "units/name.h"
 
@@ -133,6 +134,27 @@ static bool has_mirror(const struct unit_changes *changes)
     return changes->asks_for_mirror || registry_index_count(changes->registry, INDEX_MIRRORED, "") > 0;
 }
 
+/* A template is judged by its first replica, because its own directories and volumes have no names. */
+static int check_copyable(const struct unit_changes *changes, const char *name, struct err *err)
+{
+    struct unit_change *change = changes_find(changes, name);
+    _cleanup_(requirements_freep) struct requirements *replica = NULL;
+    const struct requirements *r = requirements_of(changes, name);
+
+    if (change != NULL && change->requirements != NULL) {
+        r = change_first_instance(change);
+    } else if (unit_name_is_template(name)) {
+        _cleanup_(unit_file_freep) struct unit_file *file =
+            registry_content_parse(registry_unit(changes->registry, name)->content);
+        _cleanup_(freep) char *first = registry_replica_name(name, 1);
+
+        r = replica = requirements_new(file, first);
+    }
+    if (!registry_is_sticky(changes->registry, r))
+        return 0;
+    return move_check_data(name, &r->state, "a mirror cannot copy that", err);
+}
+
 /* The rules of tied units count together, so a change of any of them is checked. */
 int check_mirror(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
@@ -155,14 +177,11 @@ int check_mirror(struct unit_changes *changes, struct unit_change *change, struc
     if (rules.interval_ms == 0)
         return 0;
     NAME_SET_FOREACH (entry, &tied) {
-        const struct requirements *r = streq(entry->name, change->name)
-                                           ? change_first_instance(change)
-                                           : requirements_of(changes, entry->name);
+        const struct requirements *r = requirements_of(changes, entry->name);
 
         if (r == NULL || r->global)
             continue;
-        if (registry_is_sticky(changes->registry, r) &&
-            move_check_data(entry->name, &r->state, "a mirror cannot copy that", err) < 0)
+        if (check_copyable(changes, entry->name, err) < 0)
             return -EINVAL;
         if (rules.max_loss_ms > 0)
             stop_ms = later_ms(stop_ms, stop_ms_of(changes, entry->name));

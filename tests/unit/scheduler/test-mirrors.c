@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "tests/unit/scheduler/mirror-world.h"
+#include "units/quadlet/names.h"
 
 #include "fleetd/scheduler/mirrors/rounds.h"
 #include "protocol/disk_uses.h"
@@ -998,6 +999,24 @@ static void test_a_cluster_that_apply_would_refuse_is_a_problem(void **state)
     assert_piece(problem(PROBLEM_CLUSTER_UNFIT), "cannot be kept");
 }
 
+#define VOLUME(name)                                          \
+    "[" QUADLET_SECTION "]\n" QUADLET_FILE_OPTION "=" name    \
+    "@.container\n[Container]\nImage=registry.example/db:1\n" \
+    "Volume=" name "-%i:/data\n[X-Fleet]\nSticky=yes\nReplicas=1\n" EVERY_10S
+
+/* Only an instance has a name for a volume with %i. */
+static void test_a_mirror_can_copy_the_volumes_of_a_tied_template(void **state)
+{
+    begin(MANUAL);
+    user_applies(w, "rows@.service", VOLUME("rows"));
+    user_applies(w, "index@.service", VOLUME("index") "MachineOf=rows@%i.service\n");
+    leads(w);
+    assert_piece(problem(PROBLEM_CLUSTER_UNFIT), "two machines that fit"); /* None has Podman. */
+    for (const struct problem *unfit = scheduler_problems(w->scheduler, PROBLEM_CLUSTER_UNFIT); unfit != NULL;
+         unfit = unfit->next)
+        assert_null(strstr(unfit->reason, "cannot tell"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1057,6 +1076,7 @@ int main(void)
         TEST(test_a_snapshot_has_mirrors_and_tied_leases),
         TEST(test_no_copy_from_before_a_restore_is_trusted),
         cmocka_unit_test_teardown(test_a_cluster_that_apply_would_refuse_is_a_problem, teardown),
+        TEST(test_a_mirror_can_copy_the_volumes_of_a_tied_template),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
