@@ -33,11 +33,16 @@ static int prepare_on(struct scheduler *scheduler, const struct registry_point *
                       const struct host *host, const struct registry_unit *unit,
                       const struct registry_content *content, struct err *why)
 {
-    const struct prepare_request *request;
+    const struct prepare_request *request = prepare_request_find(scheduler, unit->name, "");
 
     if (host->state > MACHINE_SUSPECTED || !scheduler_machine_wants(scheduler, host->id, unit))
         return 1;
-    request = prepare_request_make(scheduler, host, unit, content->hash, point->id);
+    /* A unit has one request, and that of its move comes first. It says nothing of another revision, which is
+     * then prepared after the stop. */
+    if (request == NULL || request->since != 0)
+        request = prepare_request_make(scheduler, host, unit, content->hash, point->id);
+    else if (request->state != REQUEST_RUNNING && !prepare_request_is_for(request, host, content->hash))
+        return 1;
     if (request != NULL && request->state == REQUEST_DONE)
         return 1;
     if (request != NULL && request->state == REQUEST_FAILED)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "fleetd/scheduler/mirrors/failover.h"
+#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/releases/verdict.h"
@@ -350,6 +351,29 @@ static void each_contact_is_judged(void **state)
     }
 }
 
+#define PREPARED_ALONE "ExecPrepare=/bin/true\nConflicts=web*\n" /* It moves without a handover. */
+
+/* Each request would replace the other one, and the leader would send them without end. */
+static void test_an_update_leaves_a_move_its_preparation(void **state)
+{
+    const struct prepare_request *request;
+    uint64_t number;
+
+    begin(MANUAL WATCH);
+    lab.tells_starts = true;
+    release(DB, MANUAL WATCH, SITE, SITE_AT(1) PREPARED_ALONE, NULL);
+    pass(5000);
+    becomes(w, placed_on(w, SITE), FLEET__AVAILABILITY__AVAILABILITY_DRAINING);
+    release(DB, MANUAL WATCH, SITE, SITE_AT(2) PREPARED_ALONE, NULL);
+    request = prepare_request_find(w->scheduler, SITE, "");
+    assert_non_null(request);
+    assert_int_equal(request->since, 0);
+    number = request->number;
+    pass(1000);
+    assert_int_equal(point()->phase, POINT_PREPARING);
+    assert_int_equal(prepare_request_find(w->scheduler, SITE, "")->number, number);
+}
+
 /* ---- snapshots and new histories ---- */
 
 static char *describe(const struct registry *registry)
@@ -688,6 +712,7 @@ int main(void)
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
+        cmocka_unit_test_teardown(test_an_update_leaves_a_move_its_preparation, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
