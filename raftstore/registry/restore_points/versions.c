@@ -195,7 +195,24 @@ static bool has_other_instance(const struct registry *registry, const struct reg
     return false;
 }
 
-/* Units that have kept running need a rollout only if an earlier one had left them with several revisions. */
+/* The restart for a new credential whose rollout the release has replaced; 0: no instance lacks one. */
+static uint64_t interrupted_restart(const struct registry *registry, const struct registry_point *point,
+                                    const struct registry_unit *unit)
+{
+    const struct point_unit *entry = name_map_get(&point->units, unit->name);
+    const struct registry_revision *before = registry_revision(unit, entry->revision);
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; before != NULL && (instance = registry_rollout_instance(registry, unit, i)) != NULL;
+         i++)
+        if (instance->desired == UNIT_STATE_LAUNCHED && instance->restart < before->restart &&
+            instance->requirements->credentials.count > 0)
+            return before->restart;
+    return 0;
+}
+
+/* Units that have kept running need a rollout only if an earlier one had left them with several revisions, or
+ * had not restarted them yet. */
 static void bring_back(struct registry *registry, struct registry_unit *unit,
                        const struct registry_point *point, const struct registry_content *content,
                        bool is_stopped)
@@ -204,15 +221,20 @@ static void bring_back(struct registry *registry, struct registry_unit *unit,
     const bool is_job = registry_requirements(unit, content)->job.run_once;
     _cleanup_(freep) char *message =
         xasprintf("back to revision %u%s", earlier->number, is_stopped ? ", with its data" : "");
-    const struct registry_revision about = {
-        .back = true, .at_once = is_stopped, .user = point->user, .message = message, .reason = ""};
+    const struct registry_revision about = {.back = true,
+                                            .at_once = is_stopped,
+                                            .restart =
+                                                is_stopped ? 0 : interrupted_restart(registry, point, unit),
+                                            .user = point->user,
+                                            .message = message,
+                                            .reason = ""};
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
     change.name = unit->name;
     change.has_text = change.keep_run = change.keeps_result = true;
     change.text = registry_text_of(content);
     change.file_replicas = earlier->file_replicas;
-    change.roll = !is_job && (is_stopped || has_other_instance(registry, unit, content));
+    change.roll = !is_job && (is_stopped || about.restart > 0 || has_other_instance(registry, unit, content));
     registry_content_ref(content);
     reject(registry, unit, point);
     registry_change_content(registry, &change, &about);

@@ -314,6 +314,36 @@ static void a_moved_application_prunes_after_its_verdict(void **state)
     assert_int_equal(registry_unit(world->registry, OLD)->desired, UNIT_STATE_LAUNCHED);
 }
 
+#define KEYED(n) WIKI(n) "[Service]\nImportCredential=key\n"
+
+static void set_key(struct world *world, const char *body)
+{
+    ask_raw(world,
+            &(struct ask){"PUT", V1 "/credentials/key", NULL, body, "application/json", 1, .caller = &root});
+    if (world->status / 100 != 2)
+        fail_msg("%s", world->body);
+}
+
+/* The release has taken over the restart for a new credential, and then does not begin. */
+static void an_aborted_update_hands_a_due_restart_back(void **state)
+{
+    struct world *world = *state;
+    const struct registry_revision *rollout;
+
+    world->secure = true;
+    set_key(world, "{\"value\":\"b2xk\"}");
+    apply(world, "{}", NULL, WEB, KEYED(2), NULL);
+    reach(world, POINT_KEPT, "");
+    has_started(world, WEB);
+    set_key(world, "{\"value\":\"bmV3\"}");
+    assert_int_not_equal(registry_due_restart(world->registry, registry_unit(world->registry, WEB)), 0);
+    apply(world, "{}", NULL, WEB, KEYED(3), NULL);
+    step(world, POINT_ENDED, "alpha does not respond", "");
+    rollout = registry_rollout(registry_unit(world->registry, WEB));
+    assert_non_null(rollout);
+    assert_true(registry_is_outdated(rollout, registry_unit(world->registry, WEB)));
+}
+
 static unsigned start(struct world *world, const char *name)
 {
     return post(world, V1 "/units",
@@ -449,6 +479,7 @@ int main(void)
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
         cmocka_unit_test(a_clock_decides_no_start_after_a_return),
         TEST_WIKI(a_moved_application_prunes_after_its_verdict),
+        TEST_WIKI(an_aborted_update_hands_a_due_restart_back),
         TEST_WIKI(an_added_migration_gets_a_point),
         TEST_WIKI(the_advice_is_no_rollback_that_is_refused),
         TEST_WIKI(a_late_abort_discards_nothing),
