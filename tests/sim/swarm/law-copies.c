@@ -446,13 +446,26 @@ static bool runs_anywhere(const struct instance *instance)
            sim_rules(instance->hash, instance->name)->service.needs.count == 0;
 }
 
+/* Whether a user has replaced the unit without a rollout, by a revision that cannot be prepared. The old
+ * process runs on, but nothing starts it again. */
+static bool is_replaced_in_vain(const struct instance *instance)
+{
+    const struct registry_unit *unit = registry_unit(sim_truth(), instance->name);
+    const struct sim_host *target = unit != NULL ? sim_host_by_id(unit->target) : NULL;
+
+    return target != NULL && !streq(unit->content->hash, instance->hash) &&
+           !swarm_was_rolled(instance->app, instance->hash, instance->generation) &&
+           sim_cannot_prepare(unit->requirements, target);
+}
+
 void swarm_copies_at_rest(void)
 {
     struct instance *instance;
 
     LL_FOREACH (instances, instance) {
         if (instance->is_owed && instance->died_ms < instance->began_ms && !has_copy(instance, NULL) &&
-            !is_released(instance) && runs_anywhere(instance) && has_machine(instance, instance->hash, NULL))
+            !is_released(instance) && !is_replaced_in_vain(instance) && runs_anywhere(instance) &&
+            has_machine(instance, instance->hash, NULL))
             sim_fail("law 21: %s had a healthy copy on %s, and runs nowhere", instance->name,
                      instance->copy_host->name);
         instance->is_owed = false;
