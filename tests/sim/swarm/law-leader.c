@@ -68,8 +68,9 @@ static bool has_unprepared_mirror(const struct registry_unit *unit)
     return mirror != NULL && cannot_be_prepared(unit, sim_host_by_id(mirror->to));
 }
 
-/* The next round may end the problem mirror-behind of these units. */
-static void find_failed_rounds(struct strlist *ret)
+/* Adds "KIND UNIT" for the problems of mirrors that time alone may change. The next round may end
+ * mirror-behind, and failover-blocked begins when its obstacle has lasted. */
+static void find_passing_problems(struct strlist *ret)
 {
     const struct registry_unit *unit;
 
@@ -78,7 +79,9 @@ static void find_failed_rounds(struct strlist *ret)
             mirror_run_find(sim_leader()->scheduler, registry_mirror_of(sim_truth(), unit->name));
 
         if (run != NULL && run->failures > 0)
-            strlist_add(ret, unit->name);
+            strlist_take(ret, xasprintf("mirror-behind %s", unit->name));
+        if (run != NULL && run->blocked_ms != 0 && !run->is_blocked)
+            strlist_take(ret, xasprintf("failover-blocked %s", unit->name));
     }
 }
 
@@ -125,7 +128,7 @@ static void add_items(struct strlist *lines, const char *path, const char *const
 }
 
 /* Time alone begins the problems that are left out here, or ends them. */
-static void add_problems(const struct strlist *retrying, struct strlist *lines)
+static void add_problems(const struct strlist *passing, struct strlist *lines)
 {
     json_t *reply = swarm_get("problems");
     _cleanup_(strlist_done) struct strlist own = {0};
@@ -134,9 +137,10 @@ static void add_problems(const struct strlist *retrying, struct strlist *lines)
 
     json_array_foreach (json_object_get(reply, "problems"), i, item) {
         const char *unit = swarm_text(item, "unit"), *kind = swarm_text(item, "kind");
+        _cleanup_(freep) char *key = xasprintf("%s %s", kind, unit);
 
         if (unit[0] != '\0' && swarm_app_of(unit)->kind != APP_TIMED && !streq(kind, "unit-waiting") &&
-            !(streq(kind, "mirror-behind") && strlist_has(retrying, unit)))
+            !strlist_has(passing, key))
             strlist_take(&own, xasprintf("%s has the problem %s since %" JSON_INTEGER_FORMAT, unit, kind,
                                          json_integer_value(json_object_get(item, "since"))));
     }
@@ -146,9 +150,9 @@ static void add_problems(const struct strlist *retrying, struct strlist *lines)
     json_decref(reply);
 }
 
-static void describe(const struct strlist *retrying, struct strlist *lines)
+static void describe(const struct strlist *passing, struct strlist *lines)
 {
-    add_problems(retrying, lines);
+    add_problems(passing, lines);
     add_items(lines, "rollouts", (const char *[]){"name", "state", "hash", "message"});
     add_items(lines, "units", (const char *[]){"name", "desiredState", "hash", "machineID"});
     for (unsigned i = 0; i < swarm.host_count; i++)
@@ -187,19 +191,19 @@ static void touch_machine(void)
 
 void swarm_check_new_leader(uint64_t *chance)
 {
-    _cleanup_(strlist_done) struct strlist before = {0}, after = {0}, retrying = {0};
+    _cleanup_(strlist_done) struct strlist before = {0}, after = {0}, passing = {0};
 
     if (sim_leader() == NULL || is_something_due())
         return;
-    find_failed_rounds(&retrying);
-    describe(&retrying, &before);
+    find_passing_problems(&passing);
+    describe(&passing, &before);
     sim_note(NULL, "--- the leader changes");
     swarm.restart_ms[sim_leader()->index] = sim.now_ms + TAKEOVER_MS;
     change_leader(chance);
     swarm_run_for(TAKEOVER_MS);
     touch_machine();
     swarm_run_for(AFTER_MS);
-    describe(&retrying, &after);
+    describe(&passing, &after);
     for (size_t i = 0; i < before.count || i < after.count; i++)
         if (i >= before.count || i >= after.count || !streq(before.items[i], after.items[i]))
             sim_fail("law 25: before the change of leader \"%s\", and after it \"%s\"",
