@@ -130,6 +130,10 @@ static const struct requirements *reserving_rules(const struct sim_host *host, c
          sim_surge_fails(unit, host)) &&
         !streq(process->hash, unit->content->hash))
         return unit->requirements;
+    /* So it does until the host has its first lease for that one, which it has written already. */
+    if (unit != NULL && has_current_copy(unit, host) && unit->requirements->stop_ms > 0 &&
+        !process->under_lease && streq(process->hash, unit->content->hash))
+        return unit->requirements;
     /* The cluster cannot know what a revision reserves that a restore has lost. */
     if (unit != NULL && registry_is_held_back(unit, host->machine_id) &&
         registry_find_content(sim_truth(), unit, process->running_hash) == NULL)
