@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "tests/sim/sim-laws.h"
 
 #define PEERS_DEPTH_MAX 8u
@@ -232,14 +233,24 @@ static bool no_voter_may_place(const struct sim_host *leader)
     return leader->disable_engine;
 }
 
+/* Whether a failed release has migrated the data, and has not brought the unit its revision. A user decides.
+ */
+static bool is_behind_its_data(const struct registry_unit *unit)
+{
+    const struct registry_point *point = registry_holding_point(laws.truth, unit, NULL);
+
+    return point != NULL && !point_is_open(point);
+}
+
 static const char *check_unit(const struct sim_host *leader, const struct registry_unit *unit)
 {
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
         scheduler_status_new(leader->scheduler, unit->name);
     const char *fault = NULL;
 
-    if (status->outcome == OUTCOME_WAITING && (no_voter_may_place(leader) || may_wait(unit, 0) ||
-                                               is_triggered(unit) || awaits_other_preparation(unit)))
+    if (status->outcome == OUTCOME_WAITING &&
+        (no_voter_may_place(leader) || may_wait(unit, 0) || is_triggered(unit) ||
+         awaits_other_preparation(unit) || is_behind_its_data(unit)))
         return NULL;
     if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0' &&
         !awaits_choice(unit) && !follows_choice(unit))
