@@ -212,15 +212,23 @@ static bool needs_other_dropin(const struct local_unit *unit)
            (unit->is_noted ? unit->generation : 0) != unit->dropin.job;
 }
 
+/* A queued start would outlast the unit's file. The stop cancels it. */
+static enum agent_job job_of(const struct local_unit *unit)
+{
+    if (unit->desired == AGENT_DESIRED_ABSENT && unit->job.type == AGENT_JOB_NONE && unit->job.has_other)
+        return AGENT_JOB_START;
+    return unit->job.type;
+}
+
 struct agent_facts agent_facts(const struct local_unit *unit)
 {
-    const bool may_stop = !agent_unit_is_down(unit) || unit->job.type == AGENT_JOB_START;
+    const bool may_stop = !agent_unit_is_down(unit) || job_of(unit) == AGENT_JOB_START;
 
     return (struct agent_facts){
         .desired = unit->desired,
         .file = file_of(unit),
         .active = active_of(unit->state.active),
-        .job = unit->job.type,
+        .job = job_of(unit),
         .stale = unit->link.stale,
         .unload = unit->unload == UNLOAD_ALLOWED    ? AGENT_UNLOAD_YES
                   : unit->unload == UNLOAD_REJECTED ? AGENT_UNLOAD_NO

@@ -215,6 +215,7 @@ struct unit_job {
     bool is_requested;                             /* systemd has not answered the start yet. */
     bool signalled;                                /* systemd has signalled a state since the last start. */
     bool unstoppable;                              /* systemd has permanently refused to stop the unit. */
+    bool has_other; /* The unit is down, and has a job from elsewhere, such as a timer's start. */
     bool is_queued; /* The inactive unit has a job from elsewhere, such as the restart of a unit that it
                        requires. */
 };

@@ -114,6 +114,11 @@ void sim_systemd_signal(struct systemd *systemd, const char *name, enum sim_stat
     sim_message_add_text(m, sim_active_word(state));
     sim_message_add_text(m, "SubState");
     sim_message_add_text(m, unit != NULL ? sim_unit_sub_word(unit) : sim_sub_word(state));
+    if (unit != NULL && unit->waits && unit->job != SIM_JOB_NONE) {
+        sim_message_add_text(m, "Job");
+        sim_message_add_number(m, unit->job_id);
+        sim_message_add_text(m, JOB_PATH "0");
+    }
     if (run != 0) {
         sim_message_add_text(m, "InvocationID");
         sim_message_add_number(m, run);
@@ -373,6 +378,8 @@ static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms
 
     if (sim_unit_is_bound(unit) && systemd->keeper.state != SIM_ACTIVE) {
         unit->waits = true;
+        if (systemd->keeper.state == SIM_DEACTIVATING) /* Other waits are too short to matter. */
+            sim_systemd_signal(systemd, unit->name, unit->state, 0);
         sim_keeper_want(systemd);
         return;
     }

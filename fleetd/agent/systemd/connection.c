@@ -84,7 +84,7 @@ static void lost(struct agent *agent, const char *why)
         relaunch_connection_lost(unit);
         unit->job.type = AGENT_JOB_NONE;
         unit->job.id = 0;
-        unit->job.is_queued = false;
+        unit->job.is_queued = unit->job.has_other = false;
         unit->loaded.is_pending = unit->loaded.was_asked = false;
         /* The removal is repeated until the host's own unit was started. */
         if (unit->record.displaced && unit->written == NULL && unit->desired == AGENT_DESIRED_ABSENT)

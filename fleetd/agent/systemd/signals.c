@@ -107,8 +107,11 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     agent_unit_set_result(agent, unit, unit->job.accepted_generation, result);
 }
 
-static void set_queued(struct agent *agent, struct local_unit *unit, bool is_queued)
+static void set_queued(struct agent *agent, struct local_unit *unit, bool has_job)
 {
+    const bool is_queued = has_job && unit->state.active == ACTIVE_STATE_INACTIVE;
+
+    unit->job.has_other = has_job;
     if (unit->job.is_queued != is_queued)
         agent_unit_mark_unreported(agent, unit);
     unit->job.is_queued = is_queued;
@@ -312,7 +315,7 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     agent_unit_set_states(agent, unit, NULL, c.active, c.sub);
     if (c.active != NULL)
         set_queued(agent, unit,
-                   c.state == ACTIVE_STATE_INACTIVE && c.job != 0 && unit->job.type == AGENT_JOB_NONE &&
+                   active_state_is_down(c.state) && c.job != 0 && unit->job.type == AGENT_JOB_NONE &&
                        !unit->work.busy);
     if (run != 0 && run != unit->state.run) {
         unit->state.run = run;

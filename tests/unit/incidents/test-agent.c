@@ -158,6 +158,27 @@ static void a_moved_timer_repeats_no_unreported_run(unsigned variant)
     assert_int_equal(watched.starts, 1);
 }
 
+/* A timer has started the unit while the lease keeper was stopping. That start would run with the next
+ * keeper, although the unit has left the host. */
+static void a_unit_that_leaves_takes_its_queued_start_along(unsigned variant)
+{
+    struct systemd *systemd = HOST(3)->systemd;
+    struct sim_unit *unit;
+
+    change_units(unit_to_apply(X, SHORT LEASED, "loaded"), NULL);
+    pass(10000);
+    unit = sim_systemd_unit(HOST(3), X);
+    if (variant % 2 == 1)
+        sim_unit_set_state(systemd, unit, SIM_FAILED);
+    systemd->keeper.state = SIM_DEACTIVATING;
+    sim_unit_job(systemd, unit, SIM_JOB_START);
+    pass(100);
+    set_desired(X, "inactive");
+    pass(1000);
+    assert_null(unit->text);
+    assert_int_equal(unit->job, SIM_JOB_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +191,7 @@ int main(void)
         INCIDENT(an_interrupted_restart_brings_the_new_credential, ACTIONS),
         INCIDENT(a_full_disk_leaves_a_job_no_older_dropin, 24),
         INCIDENT(a_moved_timer_repeats_no_unreported_run, 2),
+        INCIDENT(a_unit_that_leaves_takes_its_queued_start_along, 4),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
