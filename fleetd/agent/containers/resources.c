@@ -13,15 +13,6 @@
 #include "fleetd/agent/prepare/steps.h"
 #include "protocol/private_ports.h"
 
-/* The leader repeats an assignment whenever a service changes that the unit knows. A container that keeps
- * running holds its volumes and networks, so Podman need not be asked for them. */
-static bool keeps_running(const struct preparation *p)
-{
-    return p->is_carried_out && p->unit != NULL && p->unit->state.known &&
-           p->unit->state.active == ACTIVE_STATE_ACTIVE &&
-           revision_has_hash(p->unit->written, p->assignment->hash);
-}
-
 enum prepare_result container_check_volumes(struct preparation *p, struct container_state *state)
 {
     const Fleet__ShareUnit *share = p->assignment;
@@ -32,7 +23,7 @@ enum prepare_result container_check_volumes(struct preparation *p, struct contai
     for (size_t i = 0; i < share->n_state_directories; i++)
         if (str_has_prefix(share->state_directories[i], QUADLET_VOLUME_PREFIX))
             strlist_add(&wanted, share->state_directories[i] + strlen(QUADLET_VOLUME_PREFIX));
-    if (keeps_running(p))
+    if (state->keeps_running)
         return PREPARE_DONE;
     /* If the leader records the volumes meanwhile, the unit is running with them. */
     if (state->has_volumes || wanted.count == 0) {
@@ -139,7 +130,7 @@ static void keep_notes(struct preparation *p, const char *kind)
 
 enum prepare_result container_make_resources(struct preparation *p, struct container_state *state)
 {
-    if (keeps_running(p)) {
+    if (state->keeps_running) {
         keep_notes(p, NOTE_DIFFERS);
         keep_notes(p, NOTE_OUTSIDE);
         return PREPARE_DONE;

@@ -13,6 +13,8 @@ struct container_state {
     struct podman_options options;
     struct podman_task *task; /* Of the part that waits; NULL: none. */
     char *output;             /* Of the last task. */
+    /* As it was at the beginning. A part that changed its mind would take the task of another one. */
+    bool keeps_running;
     bool has_volumes;
 
     struct image_pull *pull;

@@ -29,10 +29,20 @@ static bool may_read_environment_files(const struct preparation *p)
                             &(struct unit_option){.section = "Service", .name = "EnvironmentFile"});
 }
 
+/* The leader repeats an assignment whenever a service changes that the unit knows. A container that keeps
+ * running holds its volumes and networks, so Podman need not be asked for them. */
+static bool keeps_running(const struct preparation *p)
+{
+    return p->is_carried_out && p->unit != NULL && p->unit->state.known &&
+           p->unit->state.active == ACTIVE_STATE_ACTIVE &&
+           revision_has_hash(p->unit->written, p->assignment->hash);
+}
+
 static struct container_state *state_new(const struct preparation *p)
 {
     struct container_state *state = NEW0(struct container_state);
 
+    state->keeps_running = keeps_running(p);
     podman_options_read(&state->options, p->file, p->name, p->written.directory);
     if (state->options.environment_files.count > 0 && !may_read_environment_files(p))
         strlist_done(&state->options.environment_files);
