@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/events/charges.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/liveness/unreachable.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -95,13 +96,6 @@ static bool is_given_up(const struct scheduler *scheduler, const struct host *ho
     const struct registry_machine *machine = member(scheduler, host);
 
     return machine == NULL || machine->lost;
-}
-
-bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host)
-{
-    const struct registry_machine *machine = member(scheduler, host);
-
-    return machine != NULL && machine->awaited && !machine->lost;
 }
 
 /* ---- the mass-failure brake ---- */

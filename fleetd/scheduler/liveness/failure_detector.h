@@ -5,10 +5,6 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Whether the machine belonged to the cluster that this one was restored from, has not joined this one, and
- * is not given up. It may be switched off for good, or run all the units that it had. */
-bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host);
-
 /* Whether probes have shown since the machine's last message that its host is up. */
 bool scheduler_answers_probes(const struct scheduler *scheduler, const struct host *host);
 

@@ -11,6 +11,9 @@ void scheduler_add_unreachable(const struct scheduler *scheduler, const char *un
 /* "node2 (1234abcd) is lost: web.service may run there until it is back". The caller owns the text. */
 char *scheduler_unreachable_text(const struct scheduler *scheduler, const struct host *host,
                                  const char *unit);
+/* Whether the machine belonged to the cluster that this one was restored from, has not joined this one, and
+ * is not given up. It may be switched off for good, or run all the units that it had. */
+bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host);
 /* Whether somebody has stopped the machine's fleetd, and the machine itself still answers. */
 bool scheduler_daemon_was_stopped(const struct scheduler *scheduler, const struct host *host);
 /* Why the machine cannot be reached, as the end of a sentence that begins with its name. Static. */
