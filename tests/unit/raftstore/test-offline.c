@@ -45,6 +45,7 @@
 #include "raftstore/registry/releases/undo.h"
 #include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "raftstore/registry/sites.h"
 #include "raftstore/registry/state.h"
 #include "tests/unit/support/deadline.h"
@@ -1372,6 +1373,100 @@ static void test_a_store_with_recorded_releases(void **state)
     offline_log_done(&log);
 }
 
+#define NODE1_OF_POINTS "bd167786a5ba4364814e660c76f279a4"
+#define NODE2_OF_POINTS "cf72d0686f68499a99777365355f356a"
+
+/* db.service has its data on node1, and web.service on node2. Their moves have consecutive ids. */
+static void check_parts(const struct registry *registry, const struct registry_point *point,
+                        uint64_t first_id, enum move_kind kind, bool has_later_writes)
+{
+    static const char *const homes[] = {NODE1_OF_POINTS, NODE2_OF_POINTS}, *const names[] = {"db", "web"};
+
+    for (size_t i = 0; i < sizeof homes / sizeof *homes; i++) {
+        const struct registry_move *part = registry_move(registry, first_id + i);
+
+        assert_ptr_equal(i < point->part_count ? point_part(registry, point, i) : NULL,
+                         kind == MOVE_POINT ? part : NULL);
+        assert_int_equal(part->kind, kind);
+        assert_int_equal(part->is_newer, has_later_writes);
+        assert_int_equal(part->phase, MOVE_DONE);
+        assert_int_equal(part->restore_id, point->work_id);
+        assert_string_equal(part->from, homes[i]);
+        assert_int_equal(part->group.directories.count, 1);
+        assert_string_equal(part->group.directories.items[0], names[i]);
+    }
+}
+
+static void check_kept_point(const struct registry *registry)
+{
+    const struct registry_unit *web = registry_unit(registry, "web.service");
+    const struct registry_point *point = registry_kept_point(registry, web->set, 0);
+    const struct registry_revision *earlier = registry_revision(web, 3);
+
+    assert_ptr_equal(point, registry_point(registry, 99));
+    assert_int_equal(point->release, 4);
+    assert_int_equal(point->outcome, POINT_DONE);
+    assert_string_equal(point->unit, "web.service");
+    assert_string_equal(point->leak, "");
+    assert_true(point->was_opened);
+    assert_int_equal(point->stop_wall_ms, 1799415583192);
+    assert_int_equal(point->verdict_wall_ms, 1799415585326); /* It expires seven days later. */
+    assert_int_equal(point->work_id, 1799415579530);         /* The homes find their copies by it. */
+    check_parts(registry, point, 103, MOVE_POINT, false);
+
+    /* A user can still return to it, and a rollback without the data would cross it. */
+    assert_int_equal(point_check_whole(registry, point, NULL), 0);
+    assert_int_equal(point_earlier_release(registry, point), 3);
+    assert_ptr_equal(point_earlier_content(registry, point, web), earlier->content);
+    assert_non_null(strstr(earlier->content->text, "/srv/wiki.py 1 200\n"));
+    assert_true(registry_point_needs(registry, web, earlier));
+    assert_ptr_equal(registry_crossed_point(registry, web, earlier), point);
+}
+
+static void check_returns(const struct registry *registry)
+{
+    const struct registry_point *undone = registry_point(registry, 47),
+                                *returned = registry_point(registry, 130);
+    _cleanup_(freep) char *text = describe_releases(registry, releases_of(registry, "web.service"));
+
+    assert_null(registry_open_points(registry));
+    assert_string_equal(text, "1 done db=1 migrate=1 web=1\n"
+                              "2 done migrate=2 web=2\n"
+                              "3 done migrate=3 web=3\n"
+                              "4 done migrate=4 web=4\n"
+                              "5 rolled-back migrate=5 web=5\n");
+
+    assert_int_equal(undone->release, 2);
+    assert_int_equal(undone->phase, POINT_ENDED);
+    assert_int_equal(undone->outcome, POINT_UNDONE);
+    assert_string_equal(undone->user, "uid 0 on node1");
+    check_parts(registry, undone, 51, MOVE_RESTORE, true);
+
+    assert_int_equal(returned->release, 5);
+    assert_int_equal(returned->phase, POINT_ENDED);
+    assert_int_equal(returned->outcome, POINT_RETURNED);
+    assert_string_equal(returned->user, "");
+    assert_false(returned->was_opened);
+    assert_non_null(strstr(returned->reason, "http://wiki.test responds with 500"));
+    check_parts(registry, returned, 134, MOVE_RESTORE, false);
+    assert_non_null(strstr(registry_unit(registry, "web.service")->content->text, "/srv/wiki.py 3 200\n"));
+}
+
+static void test_a_store_with_restore_points(void **state)
+{
+    struct offline_log log;
+    struct registry *restored = open_whole("store-15-points", "2499e4be516f3336ec6a61cb1702dc20",
+                                           0x28ea629323973a95, "7a3290930ce34437bfecaf50561661ba", &log);
+
+    assert_int_equal(registry_level(log.registry), 15);
+    check_kept_point(log.registry);
+    check_kept_point(restored);
+    check_returns(log.registry);
+    check_returns(restored);
+    registry_free(restored);
+    offline_log_done(&log);
+}
+
 static void check_compose(const struct registry *registry)
 {
     const struct registry_unit *app = registry_unit(registry, "notes-app.service");
@@ -1445,6 +1540,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_an_application_that_was_released_three_times),
         cmocka_unit_test(test_an_upgrade_forms_releases_of_earlier_revisions),
         cmocka_unit_test(test_a_store_with_recorded_releases),
+        cmocka_unit_test(test_a_store_with_restore_points),
         cmocka_unit_test(test_a_store_with_a_built_compose_application),
         cmocka_unit_test(test_a_store_with_a_releaser),
     };
