@@ -16,7 +16,8 @@ from test_unit_files import USES_CONF
 
 MIB = 1024 * 1024
 LINK_S = 0.05  # fleetctl compresses if a request takes more than 21 ms.
-RENEW_S = 5.1  # Then it renews its reservation.
+SLOW_LINK_S = 0.5  # It sends plain pieces if compression is slower than the link. Even a busy computer outruns this one.
+RENEW_S = 5.1  # Then fleetctl renews its reservation.
 
 
 def text(size: int, seed: int = 1) -> bytes:
@@ -37,6 +38,7 @@ class Store:
         self.can_decompress, self.meddle = can_decompress, meddle
         self.files: dict[str, bytes] = {}
         self.is_reserved = False
+        self.link_s = LINK_S
         self.pieces: list[tuple[int, bool]] = []  # The size of each that has arrived, and whether it is compressed.
         fake.on("GET", "/level", json={"level": 15})
         fake.on("POST", "/units", json={"version": 9, "units": []})
@@ -50,7 +52,7 @@ class Store:
                             if hashlib.sha256(self.files.get(file["sha256"], b"")).hexdigest() != file["sha256"]]}
 
     def upload(self, h: Handler, body: Json) -> None:
-        time.sleep(LINK_S)
+        time.sleep(self.link_s)
         if h.piece:
             self.pieces.append((len(h.piece), "uncompressedSize" in body))
             if self.meddle(h):
@@ -140,6 +142,7 @@ def test_uploads_outlast_their_reservation(b: Bench) -> None:
     for keeps_part in (True, False):
         b.clean()
         store = Store(b.fake, meddle=lapse)
+        store.link_s = SLOW_LINK_S
         apply(b, [file])
         assert list(store.files.values()) == [file] and len(releases(b)) == 1 and store.pieces[-1][1], store.pieces
         accepted = sum(size for size, _ in store.pieces) - store.pieces[1][0]
