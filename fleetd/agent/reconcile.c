@@ -39,6 +39,7 @@
 #include "fleetd/agent/systemd/loaded_file.h"
 #include "fleetd/agent/systemd/states.h"
 #include "fleetd/agent/systemd/unload.h"
+#include "units/instances.h"
 
 /* ---- operations ---- */
 
@@ -176,6 +177,24 @@ static bool execute_batch(struct agent *agent, enum agent_op op, struct local_un
     }
 }
 
+/* Whether the timer, socket or path unit would activate a unit whose file systemd has not read yet, because a
+ * call has failed. systemd may still have an earlier revision in its memory. */
+static bool activates_unread_file(const struct agent *agent, struct local_unit *unit)
+{
+    const struct unit_file *file =
+        str_has_suffix(unit->name, ".service") ? NULL : revision_file(unit->written);
+    _cleanup_(freep) char *name = file != NULL ? instances_activated(file, unit->name) : NULL;
+    const struct local_unit *service = name != NULL ? agent_find(agent, name) : NULL;
+    struct agent_facts facts;
+
+    if (service == NULL || service->written == NULL || service->error.text == NULL)
+        return false;
+    facts = agent_facts(service);
+    if (facts.desired != AGENT_DESIRED_LOADED && facts.desired != AGENT_DESIRED_LAUNCHED)
+        return false;
+    return !facts.done && (!facts.linked || facts.stale != AGENT_STALE_NO);
+}
+
 /* Starts the unit, unless its file was changed and had to be written again. Returns whether the facts have
  * changed. */
 static bool do_start(struct agent *agent, struct local_unit *unit)
@@ -183,6 +202,8 @@ static bool do_start(struct agent *agent, struct local_unit *unit)
     struct err err = {0};
     int r;
 
+    if (activates_unread_file(agent, unit))
+        return false; /* The unit stays dirty until then. */
     if (agent_runs_add_missed_success(agent, unit) || !agent_claim_start(agent, unit) ||
         !loaded_file_prepare_start(unit))
         return true;

@@ -139,7 +139,7 @@ static void call_files(struct systemd *systemd, const sd_bus_message *m, sd_bus_
         if (m->values[i].type != 's')
             continue;
         unit = sim_systemd_get(systemd, base_name(m->values[i].text));
-        if (sim_chance(60)) {
+        if (sim_chance(60) || (systemd->unlinkable != NULL && streq(unit->name, systemd->unlinkable))) {
             unit->turned_away = false; /* fleetd tells of this failure. */
             fail(reply, "org.freedesktop.DBus.Error.LimitsExceeded",
                  xstrdup("it does not work at the moment"));

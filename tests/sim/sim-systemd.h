@@ -78,6 +78,7 @@ struct systemd {
         uint64_t entered_us, left_us;
     } base; /* SIM_BASE */
     uint32_t last_job;
+    const char *unlinkable; /* Links of this unit fail for the moment; NULL: none. */
     unsigned starts;        /* How many were asked for. */
     uint64_t busy_until_ms; /* Keeps answers and signals in order. */
     struct bus *bus;

@@ -179,6 +179,20 @@ static void a_unit_that_leaves_takes_its_queued_start_along(unsigned variant)
     assert_int_equal(unit->job, SIM_JOB_NONE);
 }
 
+/* systemd may still have an earlier revision of the service, and the timer would run that. */
+static void a_timer_waits_for_the_link_of_its_service(unsigned variant)
+{
+    HOST(3)->systemd->unlinkable = X;
+    change_units(unit_to_apply(X, SHORT ON_3, "loaded"),
+                 unit_to_apply("x.timer", "[Timer]\nOnCalendar=*:*:0/30\n", "launched"));
+    pass(10000);
+    assert_non_null(sim_systemd_unit(HOST(3), "x.timer"));
+    assert_int_equal(HOST(3)->systemd->starts, 0);
+    HOST(3)->systemd->unlinkable = NULL;
+    pass(REST_MS);
+    assert_int_equal(sim_systemd_unit(HOST(3), "x.timer")->state, SIM_ACTIVE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +206,7 @@ int main(void)
         INCIDENT(a_full_disk_leaves_a_job_no_older_dropin, 24),
         INCIDENT(a_moved_timer_repeats_no_unreported_run, 2),
         INCIDENT(a_unit_that_leaves_takes_its_queued_start_along, 4),
+        INCIDENT(a_timer_waits_for_the_link_of_its_service, 2),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
