@@ -166,7 +166,7 @@ def test_rollback_with_state_says_what_it_discards(b: Bench) -> None:
     b.expect(["rollback", "--with-state", "--dry-run", "shop/"], 0, ["shop/: would undo release 7", *plan], "")
     assert not changes(b)
     b.expect(["rollback", "--with-state", "shop/"], 0, [*plan, f"Rolled back shop/ with its data, as of {SINCE}\n"],
-             ["later writes is kept on node2 and node3; to delete it and all other old copies: fleetctl clean --what=moved shop/"])
+             ["later writes is kept on node2 and node3", "and all other old copies: fleetctl clean --what=moved shop/"])
     assert [(body["withState"], body["restorePoint"], body["ifNewest"]) for _, body in changes(b)] == [(True, 5, 7)]
 
     returns(b, point("kept", "done", remark="node2 does not respond"), discardsSince=1800000000000)
