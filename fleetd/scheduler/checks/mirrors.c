@@ -148,7 +148,8 @@ static int check_copyable(const struct unit_changes *changes, const char *name, 
             registry_content_parse(registry_unit(changes->registry, name)->content);
         _cleanup_(freep) char *first = registry_replica_name(name, 1);
 
-        r = replica = requirements_new(file, first);
+        replica = requirements_new(file, first);
+        r = replica;
     }
     if (!registry_is_sticky(changes->registry, r))
         return 0;

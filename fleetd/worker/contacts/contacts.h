@@ -3,6 +3,8 @@
  * packet. Blocks: call it in a thread of its own. */
 #pragma once
 
+#include <stdbool.h>
+
 #include <jansson.h>
 
 #include "base/err.h"
