@@ -81,7 +81,8 @@ static void print_copy(const struct ctl *ctl, const char *unit, const json_t *mo
     } else {
         print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
         fflush(stdout);
-        print_error("That was %s: %s", name, describe_copy(move));
+        if (!ctl->options.purge) /* It deletes all copies, so their names tell nothing. */
+            print_error("That was %s: %s", name, describe_copy(move));
     }
 }
 
