@@ -65,7 +65,7 @@ static void add(struct survey *survey, struct contact contact)
                                     "port", contact.port, "udp", contact.udp));
 }
 
-/* The units of a pod share their namespace, so each of them may be the one. */
+/* The units of a pod share one network namespace, so the contact is added for each of them. */
 static void add_for_each(struct survey *survey, const struct net_namespace *namespace, struct contact contact)
 {
     NAME_SET_FOREACH (unit, &namespace->wanted) {
@@ -119,7 +119,8 @@ static void find_listening(const struct socket_list *sockets, struct port_set *r
 
 /* ---- the host's network ---- */
 
-/* Kernels before 5.9 do not. fleetd itself has a TCP socket, so that list is not empty. */
+/* Whether the kernel names the control groups of sockets, as Linux does from 5.9 on. The list of TCP sockets
+ * is never empty, because fleetd has one. */
 static bool names_owners(const struct socket_list *sockets)
 {
     for (size_t i = 0; i < sockets->count; i++)
