@@ -20,6 +20,7 @@ base_libbase_a_SOURCES = \
 	base/log.c base/log.h \
 	base/name_index.c base/name_index.h \
 	base/name_map.c base/name_map.h \
+	base/name_servers.c base/name_servers.h \
 	base/name_set.c base/name_set.h \
 	base/network.c base/network.h \
 	base/numbering.c base/numbering.h \

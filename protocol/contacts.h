@@ -18,6 +18,10 @@ enum contact_kind {
     CONTACT_PEER,     /* The unit has opened a connection to 'port' at 'other', an address of another host. */
     CONTACT_NEIGHBOUR, /* A container of the unit 'other' is in a network of the unit; "": it has no unit. */
     CONTACT_HIDDEN,    /* The kernel does not show all contacts of the unit. */
+    /* Only programs on the host can connect to the unit: to TCP 'port', or to the Unix socket 'other'. */
+    CONTACT_LOCAL_LISTENER,
+    CONTACT_LOOSE_CONTAINER, /* The host runs a container outside of all services. The unit may have started
+                                it. */
     CONTACT_KIND_COUNT,
 };
 

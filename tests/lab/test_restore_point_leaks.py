@@ -17,7 +17,7 @@ X_FLEET = ("[X-Fleet]", "RollbackWithState=yes", "UpdateWatchSec=3")
 
 # The far end of a tunnel. It sends a word every 100 ms, and notes those that come back. It also responds to datagrams.
 RELAY = """
-import itertools, socket, socketserver, threading, time
+import itertools, socket, socketserver, sys, threading, time
 numbers = itertools.count()
 class Tunnel(socketserver.StreamRequestHandler):
     def handle(self):
@@ -33,13 +33,14 @@ class Echo(socketserver.BaseRequestHandler):
     def handle(self):
         self.request[1].sendto(self.request[0], self.client_address)
 threading.Thread(target=socketserver.UDPServer(("", 7000), Echo).serve_forever).start()
+threading.Thread(target=socketserver.ThreadingTCPServer((sys.argv[1], 53), Tunnel).serve_forever).start()
 socketserver.ThreadingTCPServer(("", 7000), Tunnel).serve_forever()
 """
 
 # It stores each word of the relay, and then acknowledges it.
 WRITER = """
 import os, socket, sys
-tunnel = socket.create_connection((sys.argv[1], 7000))
+tunnel = socket.create_connection((sys.argv[1], int(sys.argv[2])))
 for word in tunnel.makefile("rb"):
     with open(os.environ["STATE_DIRECTORY"] + "/words", "ab") as words:
         words.write(word)
@@ -49,7 +50,7 @@ for word in tunnel.makefile("rb"):
 
 def start_relay(host: Host) -> None:
     host.write("/srv/relay.py", RELAY)
-    host.run(["systemd-run", "--quiet", "--unit=relay", "python3", "/srv/relay.py"])
+    host.run(["systemd-run", "--quiet", "--unit=relay", "python3", "/srv/relay.py", host.ip])
     wait_until(lambda: host.run(["ss", "-Hltn", "sport = :7000"]).stdout, 30, "the relay")
 
 
@@ -80,27 +81,29 @@ def fail(cluster: Cluster, name: str, leak: str = "", doubt: str = "") -> None:
     assert (f"rollback --with-state {name}/" in output) == (leak != ""), output
 
 
-def write_service(host: Host, path: str, command: str) -> None:
+def write_service(host: Host, path: str, command: str, *lines: str) -> None:
     host.write(f"/root/{path}.service", "\n".join(
-        ["[Service]", f"ExecStart={command}", f"StateDirectory={path.replace('/', '-')}", *X_FLEET, ""]))
+        ["[Service]", f"ExecStart={command}", f"StateDirectory={path.replace('/', '-')}", *lines, *X_FLEET, ""]))
 
 
 @lab_test(tier="slow", topic="features")
 def test_no_return_discards_the_writes_of_a_tunnel(cluster: Cluster) -> None:
     [host], relay = cluster.hosts, outside(cluster)
     host.write("/srv/writer.py", WRITER)
-    for name in ("standing", "added"):
+    for name, port in (("standing", 7000), ("added", 53), ("changed", 7000)):
         relay.write("/run/acknowledged", "")
         write_service(host, f"{name}/{name}-web", "sleep infinity")
-        if name == "added":
+        if name == "changed":
+            write_service(host, f"{name}/{name}-tunnel", "sleep infinity")
+        if name != "standing":
             apply(cluster, name)
-        write_service(host, f"{name}/{name}-tunnel", f"python3 /srv/writer.py {relay.ip}")
+        write_service(host, f"{name}/{name}-tunnel", f"python3 /srv/writer.py {relay.ip} {port}")
         if name == "standing":
             apply(cluster, name)
             write_service(host, f"{name}/{name}-web", "sleep 99999")
             assert "would not have returned by itself" in apply(cluster, name)
         write_service(host, f"{name}/{name}-web", "sh -c 'sleep 2.5; false'")
-        fail(cluster, name, f"{name}-tunnel.service is connected to port 7000 of {relay.ip}")
+        fail(cluster, name, f"{name}-tunnel.service is connected to port {port} of {relay.ip}")
         cluster.ctl(host, "destroy", f"{name}/")
         acknowledged = set(relay.read("/run/acknowledged").split())
         assert acknowledged and acknowledged <= set(host.read(f"/var/lib/{name}-{name}-tunnel/words").split())
@@ -113,16 +116,78 @@ def test_a_return_names_what_the_failed_release_has_fetched(cluster: Cluster) ->
     start_relay(host)
     host.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"])  # So that the client seems to be on another host.
     write_service(host, "quiet/client", f"socat -u TCP:{host.ip}:7000,bind=192.0.2.1 /dev/null")
+    host.write("/srv/worker.sh", "exec sleep infinity\n")
+    write_service(host, "quiet/worker", "sh /srv/worker.sh")
     write_service(host, "quiet/web", "sleep infinity")
     apply(cluster, "quiet")
     write_service(host, "quiet/web", "sh -c 'sleep 1.5; false'")
     fail(cluster, "quiet")
-    write_service(host, "quiet/web", f"timeout 2.5 python3 /srv/writer.py {outside(cluster).ip}")
-    fail(cluster, "quiet", doubt=f"web.service has connected to port 7000 of {outside(cluster).ip}")
+    host.write("/srv/worker.sh", f"timeout 2 python3 /srv/writer.py {outside(cluster).ip} 7000; exec sleep infinity\n")
+    write_service(host, "quiet/web", "sh -c 'sleep 2.5; false'")
+    fail(cluster, "quiet", doubt=f"worker.service has connected to port 7000 of {outside(cluster).ip}")
     wait_until(lambda: cluster.ctl(host, "status", check=False).stdout, 30, "the warning to name the connection",
                accept=lambda status: "has connected to port 7000" in " ".join(status.split()))
     assert "word-" in host.run(["sh", "-c", "find /var/lib/.fleet-move-* -path '*quiet*' -name words | xargs -r cat"]).stdout
     cluster.ctl(host, "destroy", "quiet/")
+
+
+@lab_test(tier="slow", topic="features")
+def test_a_way_in_from_the_host_is_a_leak(cluster: Cluster) -> None:
+    """A web server that fleet has not started may lead visitors there."""
+    [host] = cluster.hosts
+    for name, address, leak in (("tcp", "TCP-LISTEN:3000,bind=127.0.0.1", "listens on port 3000 of localhost"),
+                                ("unix", "UNIX-LISTEN:/run/behind/socket", "listens on /run/behind/socket")):
+        server = (f"{name}-behind/{name}-app", f"socat {address},fork /dev/null", "DynamicUser=yes", "RuntimeDirectory=behind")
+        write_service(host, *server)
+        apply(cluster, f"{name}-behind")
+        write_service(host, *server, "ExecStartPost=sh -c 'sleep 1; false'")
+        fail(cluster, f"{name}-behind", leak)
+        cluster.ctl(host, "destroy", f"{name}-behind/")
+
+
+@lab_test(tier="slow", topic="features")
+def test_no_command_enters_a_trial(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    announce = ("[X-Fleet]", "Announce=3001", "PrivatePorts=yes")
+    write_service(host, "entered/entered-web", "socat TCP-LISTEN:3001,fork,reuseaddr /dev/null", *announce)
+    assert "has no Publish=" in apply(cluster, "entered")
+    write_service(host, "entered/entered-web", "socat TCP-LISTEN:3001,fork,reuseaddr /dev/zero", *announce)
+    host.run(["sed", "-i", "s/UpdateWatchSec=3/UpdateWatchSec=5min/", "/root/entered/entered-web.service"])
+    assert "has no Publish=" not in cluster.ctl(host, "apply", "--no-block", "/root/entered").stderr
+    wait_until(lambda: host.run(["pgrep", "-f", "^socat .*/dev/zero"], check=False).stdout, 60, "the trial")
+    wait_until(lambda: cluster.ctl(host, "exec", "entered-web", "true", check=False), 30, "the refusal",
+               accept=lambda done: done.returncode != 0 and "is being updated in one stop" in done.stderr)
+    cluster.ctl(host, "rollback", "entered/", timeout=120)
+    cluster.ctl(host, "exec", "entered-web", "true")
+    cluster.ctl(host, "destroy", "entered/")
+
+
+@lab_test(tier="long")
+def test_a_container_that_a_script_starts_is_a_leak(cluster: Cluster) -> None:
+    [host], image = cluster.hosts, image_of(cluster)
+    host.write("/srv/start.sh", f"exec podman run --rm --replace --name=scripted --stop-timeout=0 -p 3002:8080 {image}\n")
+    server = ("scripted/scripted-web", "sh /srv/start.sh", "ExecStop=-podman stop scripted")
+    write_service(host, *server)
+    apply(cluster, "scripted")
+    wait_until(lambda: "scripted" in podman(host, "ps", "--format={{.Names}}"), 60, "the container")
+    write_service(host, *server, "ExecStartPost=false")
+    fail(cluster, "scripted", "scripted-web.service may have started a container")
+    cluster.ctl(host, "destroy", "scripted/")
+    podman(host, "rm", "--force", "--ignore", "--time=0", "scripted")
+
+
+@lab_test(tier="long")
+def test_a_new_image_may_fetch(cluster: Cluster) -> None:
+    [host], relay, registry = cluster.hosts, outside(cluster), give_podman(cluster)
+    web = ("fetch/fetch-web.container", "Volume=fetch:/data", "StopTimeout=0", "Entrypoint=sh",
+           f"Exec=-c 'grep -q 2 /www/index.html || exec sleep infinity; sleep 2 | timeout 2 nc {relay.ip} 7000; false'", *X_FLEET)
+    for tag in (1, 2):
+        registry.push(f"fetch:{tag}", Image(f"fetch-{tag}"))
+    write_quadlet(host, web[0], f"Image={registry.address}/fetch:1", *web[1:])
+    apply(cluster, "fetch")
+    write_quadlet(host, web[0], f"Image={registry.address}/fetch:2", *web[1:])
+    fail(cluster, "fetch", doubt=f"fetch-web.service has connected to port 7000 of {relay.ip}")
+    cluster.ctl(host, "destroy", "fetch/")
 
 
 @lab_test(tier="long")

@@ -59,6 +59,28 @@ bool release_is_marked(const struct unit_file *file)
     return streq(policy, "registry");
 }
 
+/* NULL: the unit pulls no image. */
+static char *text_without_image(const struct unit_file *file)
+{
+    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file, NULL);
+    _cleanup_(unit_file_freep) struct unit_file *rest = unit_file_new();
+
+    if (!quadlet_pulls(quadlet))
+        return NULL;
+    for (size_t i = 0; i < file->count; i++)
+        unit_file_add(rest, file->options[i].section, file->options[i].name, file->options[i].value);
+    quadlet_set_digest(rest, "");
+    unit_file_remove(rest, "Container", "Image");
+    return unit_file_serialize(rest, NULL);
+}
+
+bool release_only_pulls(const struct unit_file *before, const struct unit_file *after)
+{
+    _cleanup_(freep) char *a = text_without_image(before), *b = text_without_image(after);
+
+    return a != NULL && b != NULL && streq(a, b);
+}
+
 int release_check_tag(const char *tag, struct err *err)
 {
     if (strspn(tag, ALPHANUMERIC "_") > 0 && tag[strspn(tag, ALPHANUMERIC "_.-")] == '\0' &&

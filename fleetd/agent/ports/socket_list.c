@@ -6,9 +6,12 @@
 #include <linux/inet_diag.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
+#include <linux/unix_diag.h>
 #include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
+#include <sys/un.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -57,37 +60,84 @@ static struct owned_socket read_reply(struct nlmsghdr *header)
                                  .group = group != ROOT_GROUP_ID ? group : 0};
 }
 
-bool socket_list_ask(struct socket_list *list, uint8_t family, uint8_t protocol, uint32_t states,
-                     unsigned port)
+/* Sends a request, and gives each socket of the response to 'take'. */
+static bool dump(void *body, size_t body_size, void (*take)(struct nlmsghdr *header, void *data), void *data)
 {
-    const struct {
-        struct nlmsghdr header;
-        struct inet_diag_req_v2 body;
-    } query = {
-        {.nlmsg_len = sizeof query,
-         .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-         .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-        {.sdiag_family = family,
-         .sdiag_protocol = protocol,
-         .idiag_states = states,
-         .id.idiag_sport = htons((uint16_t)port)},
-    };
+    struct nlmsghdr query = {.nlmsg_len = NLMSG_LENGTH(body_size),
+                             .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                             .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP};
+    const struct iovec parts[] = {{&query, sizeof query}, {body, body_size}};
     _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
     _cleanup_(freep) struct nlmsghdr *buffer = xmalloc(REPLY_SIZE);
     ssize_t size;
 
-    if (fd < 0 || send(fd, &query, sizeof query, 0) < 0)
+    if (fd < 0 || writev(fd, parts, ARRAY_SIZE(parts)) < 0)
         return false;
     while ((size = recv(fd, buffer, REPLY_SIZE, MSG_DONTWAIT)) > 0)
         for (struct nlmsghdr *header = buffer; NLMSG_OK(header, (size_t)size);
              header = NLMSG_NEXT(header, size)) {
-            struct owned_socket found;
-
             if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY) /* The end, or an error. Both begin with a code. */
                 return *(const int *)NLMSG_DATA(header) == 0;
-            found = read_reply(header);
-            if (port == 0 || found.row.port == port)
-                socket_list_add(list, &found);
+            take(header, data);
         }
     return false;
+}
+
+struct inet_search {
+    struct socket_list *list;
+    unsigned port;
+};
+
+static void take_inet(struct nlmsghdr *header, void *data)
+{
+    const struct inet_search *search = data;
+    const struct owned_socket found = read_reply(header);
+
+    if (search->port == 0 || found.row.port == search->port)
+        socket_list_add(search->list, &found);
+}
+
+bool socket_list_ask(struct socket_list *list, uint8_t family, uint8_t protocol, uint32_t states,
+                     unsigned port)
+{
+    struct inet_diag_req_v2 body = {.sdiag_family = family,
+                                    .sdiag_protocol = protocol,
+                                    .idiag_states = states,
+                                    .id.idiag_sport = htons((uint16_t)port)};
+
+    return dump(&body, sizeof body, take_inet, &(struct inet_search){list, port});
+}
+
+struct unix_search {
+    void (*on_listener)(const char *name, uid_t uid, void *data);
+    void *data;
+};
+
+static void take_unix(struct nlmsghdr *header, void *data)
+{
+    const struct unix_search *search = data;
+    struct unix_diag_msg *reply = NLMSG_DATA(header);
+    int left = (int)(header->nlmsg_len - NLMSG_LENGTH(sizeof *reply));
+    char name[sizeof(struct sockaddr_un)] = "";
+    uint32_t uid = 0;
+
+    for (struct rtattr *item = (struct rtattr *)(reply + 1); RTA_OK(item, left);
+         item = RTA_NEXT(item, left)) {
+        if (item->rta_type == UNIX_DIAG_NAME && RTA_PAYLOAD(item) < sizeof name)
+            memcpy(name, RTA_DATA(item), RTA_PAYLOAD(item));
+        if (item->rta_type == UNIX_DIAG_UID && RTA_PAYLOAD(item) == sizeof uid)
+            memcpy(&uid, RTA_DATA(item), sizeof uid);
+    }
+    if (name[0] == '\0')
+        name[0] = '@';
+    search->on_listener(name, uid, search->data);
+}
+
+bool socket_list_ask_unix(void (*on_listener)(const char *name, uid_t uid, void *data), void *data)
+{
+    struct unix_diag_req body = {.sdiag_family = AF_UNIX,
+                                 .udiag_states = 1u << TCP_LISTEN,
+                                 .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_UID};
+
+    return dump(&body, sizeof body, take_unix, &(struct unix_search){on_listener, data});
 }

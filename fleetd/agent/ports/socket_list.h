@@ -26,3 +26,7 @@ void socket_list_done(struct socket_list *list);
  * tell. */
 bool socket_list_ask(struct socket_list *list, uint8_t family, uint8_t protocol, uint32_t states,
                      unsigned port);
+
+/* Reports each Unix socket that listens, with the user who has made it. The name is borrowed; an abstract one
+ * begins with "@". Returns false if the kernel does not tell. */
+bool socket_list_ask_unix(void (*on_listener)(const char *name, uid_t uid, void *data), void *data);

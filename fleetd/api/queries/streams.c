@@ -313,7 +313,7 @@ static bool is_a_machine_expected(const struct api_request *request)
     return false;
 }
 
-/* A forwarded port is a route like the others. */
+/* A forwarded port and a command are ways into the application, like its routes. A job's pipe is its own. */
 static int check_open(const struct api_stream *stream, struct err *err)
 {
     const struct registry *registry = api_registry(stream->request);
@@ -338,7 +338,7 @@ static int choose(struct api_stream *stream, struct choice *best, struct err *er
     if (r < 0)
         return r;
     if (best->machine != NULL)
-        return stream->port != 0 ? check_open(stream, err) : 0;
+        return stream->port != 0 || stream->pipe_id[0] == '\0' ? check_open(stream, err) : 0;
     return err_set(err, -EBUSY, "%s is not active on %s; fleetctl list-units shows its state",
                    stream->port != 0 ? stream->service : stream->name,
                    stream->named_machine[0] != '\0' ? stream->named_machine : "any reachable machine");

@@ -270,6 +270,26 @@ static void warn_of_idle_words(struct unit_change *first, const struct members *
                         member->name);
 }
 
+/* Its visitors come by a way that fleet has not made, and that way counts only if it is declared. */
+static void warn_of_unknown_clients(struct unit_change *first, const struct members *members)
+{
+    const struct member *server = NULL;
+
+    for (const struct member *member = members->items; member < members->items + members->count; member++) {
+        if (publish_own_count(&member->requirements->publish) > 0)
+            return;
+        if (server == NULL && service_is_offered(&member->requirements->service))
+            server = member;
+    }
+    if (server != NULL)
+        change_warn(
+            first,
+            "the application has no Publish=, so a failed update returns (RollbackWithState=) as if it "
+            "had no visitors: if a proxy or tunnel of your own leads to %s, run it as a unit with "
+            "Needs=, or use Publish=",
+            server->name);
+}
+
 static void warn_of_application(const struct unit_changes *changes, struct unit_change *first)
 {
     _cleanup_(members_done) struct members members = list_members(changes, first);
@@ -284,6 +304,8 @@ static void warn_of_application(const struct unit_changes *changes, struct unit_
                         why.text);
         warn_of_foreign_data(changes, first, member);
     }
+    if (why.text[0] == '\0' && (first->before == NULL || !first->before->requirements->point.is_wanted))
+        warn_of_unknown_clients(first, &members);
     list_excluded(&members, &excluded);
     for (const struct member *member = members.items; member < members.items + members.count; member++) {
         warn_of_host_data(changes, first, member, &excluded);

@@ -360,13 +360,18 @@ static bool has_looked(const struct step *s, enum trial_verdict verdict)
 {
     struct looks *looks = &s->run->looks;
     Fleet__ChangePoint note = step_to(POINT_TRYING, "");
-    bool is_complete;
+    const bool has_failed = verdict == TRIAL_FAILED;
+    bool is_complete, has_new_doubt;
 
-    looks->wanted_ms = verdict != TRIAL_FAILED ? 0 : looks->wanted_ms ?: s->scheduler->now_ms;
+    if (!has_failed)
+        looks->wanted_ms = 0;
+    else if (looks->wanted_ms == 0)
+        looks->wanted_ms = s->scheduler->now_ms;
     is_complete = looks_review(s->scheduler, s->point, looks, s->out);
+    has_new_doubt = looks->doubt.text[0] != '\0' && s->point->doubt[0] == '\0';
+    if (looks->leak.text[0] == '\0' && !has_new_doubt)
+        return is_complete || !has_failed;
     note.leak = looks->leak.text;
-    if (looks->leak.text[0] == '\0' && (looks->doubt.text[0] == '\0' || s->point->doubt[0] != '\0'))
-        return is_complete || verdict != TRIAL_FAILED;
     propose_body(s, note);
     return false;
 }
@@ -407,21 +412,21 @@ static void review_kept(struct step *s)
 
 /* ---- the return ---- */
 
-/* The failed revisions run until they have stopped, so a leak may still show. It ends the return, unless the
- * routes cannot open because a home is away. */
+/* The failed revisions run until they have stopped, so a leak may still show. It ends the return. While a
+ * home is away, the routes cannot open, so the trial goes on. */
 static bool has_late_leak(struct step *s)
 {
     struct looks *looks = &s->run->looks;
+    Fleet__ChangePoint body;
 
     if (s->point->was_opened || s->point->leak[0] != '\0')
         return false;
     (void)looks_review(s->scheduler, s->point, looks, s->out);
     if (looks->leak.text[0] == '\0')
         return false;
-    looks->doubt = looks->leak;
-    if (find_absent_home(s) != NULL)
-        return false;
-    give_up(s, looks->leak.text);
+    body = step_to(find_absent_home(s) != NULL ? POINT_TRYING : POINT_KEPT, looks->leak.text);
+    body.leak = looks->leak.text;
+    propose_body(s, body);
     return true;
 }
 

@@ -10,7 +10,9 @@
 #include "fleetd/scheduler/move/attempt.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/contents.h"
 #include "units/name.h"
+#include "units/quadlet/release.h"
 
 #define SILENCE_MAX_MS 30000u
 #define ERROR_MAX      400u
@@ -33,6 +35,19 @@ struct look {
 static char *port_key(const char *unit, unsigned port, bool udp)
 {
     return xasprintf("%s %u%s", unit, port, udp ? "/udp" : "");
+}
+
+/* Only an announced port can be in Publish= or Needs=. So an application without one has no client that fleet
+ * knows, and each way into it counts, also one from its own host. */
+static bool announces_any(const struct registry *registry, const struct registry_point *point)
+{
+    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
+        const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
+
+        if (unit != NULL && !entry->is_removed && registry_wanted_requirements(unit)->service.announces)
+            return true;
+    }
+    return false;
 }
 
 /* ---- queries ---- */
@@ -104,18 +119,25 @@ static bool is_due(const struct scheduler *scheduler, const struct looks *looks,
            scheduler->now_ms >= look->asked_ms + ATTEMPT_POLL_MS;
 }
 
+/* A return waits for such a machine anyway, and asks it when it is back. */
+static bool is_away(const struct registry_point *point, const struct host *host)
+{
+    if (host->state > MACHINE_SUSPECTED)
+        return true;
+    return !point_precedes_trial(point) && !host_is_unknown(host);
+}
+
 /* Returns whether the machine needs no waiting for. */
 static bool review_machine(struct scheduler *scheduler, const struct registry_point *point,
                            struct looks *looks, const struct host *host, const struct strlist *units,
                            struct effects *out)
 {
     struct look *look = NAME_MAP_ENSURE(&looks->machines, host->id, struct look);
-    const bool can_ask = attempt_can_ask(scheduler, host->id), is_before = point_precedes_trial(point);
+    const bool can_ask = attempt_can_ask(scheduler, host->id);
 
-    if (is_before && has_reply(looks, look))
+    if (point_precedes_trial(point) && has_reply(looks, look))
         return true;
-    /* A return waits for such a machine anyway, and asks it when it is back. */
-    if (!can_ask && (host->state > MACHINE_SUSPECTED || (!is_before && !host_is_unknown(host)))) {
+    if (!can_ask && is_away(point, host)) {
         look->silent_ms = 0;
         return true;
     }
@@ -151,6 +173,7 @@ bool looks_review(struct scheduler *scheduler, const struct registry_point *poin
 {
     _cleanup_(strlist_done) struct strlist names = {0};
     struct name_map running = {0}; /* struct strlist, by machine. */
+    const bool is_announced = announces_any(scheduler->registry, point);
     bool is_complete = true;
 
     point_add_instances(scheduler->registry, point->set, &names);
@@ -158,6 +181,8 @@ bool looks_review(struct scheduler *scheduler, const struct registry_point *poin
         const struct registry_unit *unit = registry_unit(scheduler->registry, names.items[i]);
         _cleanup_(host_list_done) struct host_list hosts = scheduler_hosts_of(scheduler, unit->name);
 
+        if (!is_announced && str_has_suffix(unit->name, ".socket") && hosts.count > 0)
+            NOTE(&looks->leak, "%s listens for clients that fleet does not know", unit->name);
         HOST_FOREACH (host, &hosts) {
             if (!point_is_returning(point))
                 read_report(scheduler, looks, unit, host);
@@ -182,8 +207,10 @@ struct judgement {
     struct looks *looks;
     const struct look *look;
     const char *hostname;
+    bool is_announced; /* By announces_any(). */
     struct network services;
-    struct name_set machines; /* Their addresses. Empty until the first peer needs them. */
+    struct name_set machines;  /* Their addresses. Empty until the first peer needs them. */
+    struct name_set connected; /* The units whose first outside peer is judged. */
 };
 
 static bool is_member(const struct judgement *j, const char *name)
@@ -229,13 +256,30 @@ static bool is_in_trial(const struct judgement *j, const char *name)
     return is_member(j, name) && (entry_of(j, name) == NULL || !entry_of(j, name)->is_removed);
 }
 
-/* A tunnel is connected all the time, while many programs only fetch something when they start. So the look
- * before the stop decides for a unit that was running then. */
+static bool keeps_configuration(const struct judgement *j, const struct registry_unit *unit)
+{
+    const struct registry_content *earlier = point_earlier_content(j->registry, j->point, unit);
+    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+
+    if (earlier == NULL)
+        return false;
+    before = registry_content_parse(earlier);
+    after = registry_content_parse(registry_wanted_content(unit));
+    return release_only_pulls(before, after);
+}
+
+/* A tunnel is connected all the time, and its user configures it. So a service has none if it had none before
+ * the stop, was healthy then, and has kept its configuration. */
 static bool may_be_tunnel(const struct judgement *j, const char *name)
 {
-    if (registry_application_member(j->registry, name)->requirements->job.ends)
+    const struct registry_unit *member = registry_application_member(j->registry, name);
+    const struct point_unit *entry = entry_of(j, name);
+
+    if (member->requirements->job.ends)
         return false;
-    return point_precedes_trial(j->point) || entry_of(j, name) == NULL || !entry_of(j, name)->was_healthy;
+    if (point_precedes_trial(j->point) || entry == NULL || !entry->was_healthy)
+        return true;
+    return entry->is_changed && !keeps_configuration(j, member);
 }
 
 static void judge_listener(const struct judgement *j, const struct contact *contact)
@@ -247,11 +291,33 @@ static void judge_listener(const struct judgement *j, const struct contact *cont
              contact->port, contact->udp ? "/udp" : "", j->hostname);
 }
 
+static void judge_local_listener(const struct judgement *j, const struct contact *contact)
+{
+    _cleanup_(freep) char *place = contact->port != 0 ? xasprintf("port %u of localhost", contact->port)
+                                                      : utf8_plain(contact->other, ERROR_MAX);
+
+    if (!j->is_announced && name_set_has(&j->look->judged, contact->unit))
+        NOTE(&j->looks->leak, "%s listens on %s on %s, for clients that fleet does not know", contact->unit,
+             place, j->hostname);
+}
+
+static void judge_loose_container(const struct judgement *j, const struct contact *contact)
+{
+    const bool is_plain =
+        registry_application_member(j->registry, contact->unit)->requirements->quadlet == NULL;
+
+    if (!j->is_announced && is_plain && name_set_has(&j->look->judged, contact->unit))
+        NOTE(&j->looks->leak, "%s may have started a container on %s whose ports fleet does not know",
+             contact->unit, j->hostname);
+}
+
 static void judge_peer(struct judgement *j, const struct contact *contact)
 {
     const char *protocol = contact->udp ? "/udp" : "";
 
     if (network_address_scope(contact->other) != ADDRESS_HOST || is_in_cluster(j, contact->other))
+        return;
+    if (!name_set_add(&j->connected, contact->unit))
         return;
     if (may_be_tunnel(j, contact->unit))
         NOTE(&j->looks->leak,
@@ -282,6 +348,7 @@ static void judge(struct judgement *j, const struct contact *contacts, size_t co
     _cleanup_(freep) char *services = registry_setting_text(j->registry, SETTING_SERVICE_NETWORK);
 
     (void)network_parse(services, &j->services, NULL);
+    j->is_announced = announces_any(j->registry, j->point);
     for (const struct contact *contact = contacts; contact < contacts + count; contact++) {
         if (!is_in_trial(j, contact->unit))
             continue;
@@ -291,11 +358,16 @@ static void judge(struct judgement *j, const struct contact *contacts, size_t co
             judge_peer(j, contact);
         else if (contact->kind == CONTACT_NEIGHBOUR)
             judge_neighbour(j, contact);
+        else if (contact->kind == CONTACT_LOCAL_LISTENER)
+            judge_local_listener(j, contact);
+        else if (contact->kind == CONTACT_LOOSE_CONTAINER)
+            judge_loose_container(j, contact);
         else
             NOTE(&j->looks->leak, "the kernel of %s does not show the connections of %s", j->hostname,
                  contact->unit);
     }
     name_set_done(&j->machines);
+    name_set_done(&j->connected);
 }
 
 bool looks_take_reply(const struct scheduler *scheduler, const struct registry_point *point,

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_servers.h"
 #include "base/str.h"
 #include "fleetd/agent/ports/socket_list.h"
 #include "fleetd/http/json.h"
@@ -24,6 +25,7 @@ struct survey {
     struct namespaces namespaces;
     struct name_set seen; /* A key for each item of 'contacts'. */
     json_t *contacts;
+    struct strlist name_servers;
     struct socket_list flows; /* Those of UDP that have had a response, from their first sender's view. */
     bool has_read_flows, lacks_flows;
 };
@@ -47,14 +49,16 @@ static void survey_done(struct survey *survey)
     namespaces_done(&survey->namespaces);
     name_set_done(&survey->seen);
     json_decref(survey->contacts);
+    strlist_done(&survey->name_servers);
     socket_list_done(&survey->flows);
 }
 
-/* One connection stands for all of a unit to that address. */
+/* One connection stands for all of a unit to that address, and one local listener for all of a unit. */
 static void add(struct survey *survey, struct contact contact)
 {
     const bool is_listener = contact.kind == CONTACT_LISTENER;
-    _cleanup_(freep) char *key = xasprintf("%d %s %s %u %d", contact.kind, contact.unit, contact.other,
+    const char *other = contact.kind == CONTACT_LOCAL_LISTENER ? "" : contact.other;
+    _cleanup_(freep) char *key = xasprintf("%d %s %s %u %d", contact.kind, contact.unit, other,
                                            is_listener ? contact.port : 0, is_listener && contact.udp);
 
     if (json_array_size(survey->contacts) > CONTACTS_MAX || !name_set_add(&survey->seen, key))
@@ -98,12 +102,23 @@ static bool is_local_container(const struct survey *survey, const char *address)
     return false;
 }
 
-/* Returns whether the connection leads to a peer. A name server acknowledges nothing. */
+static bool is_name_server(const struct survey *survey, const struct socket_row *row)
+{
+    struct in6_addr address;
+
+    for (size_t i = 0; row->peer_port == DNS_PORT && i < survey->name_servers.count; i++)
+        if (socket_address_parse(survey->name_servers.items[i], &address) &&
+            IN6_ARE_ADDR_EQUAL(&address, &row->peer))
+            return true;
+    return false;
+}
+
+/* Returns whether the connection leads to a peer. A name server of the host sends no visitors. */
 static bool find_peer(const struct survey *survey, const struct socket_row *row,
                       char ret[static INET6_ADDRSTRLEN])
 {
     format_address(&row->peer, ret);
-    if (row->peer_port == DNS_PORT || IN6_ARE_ADDR_EQUAL(&row->peer, &row->address))
+    if (is_name_server(survey, row) || IN6_ARE_ADDR_EQUAL(&row->peer, &row->address))
         return false;
     return network_address_scope(ret) == ADDRESS_HOST && !is_local_container(survey, ret);
 }
@@ -148,6 +163,8 @@ static void survey_host(struct survey *survey, uint8_t protocol)
         const struct socket_row *row = &sockets.items[i].row;
         const char *unit = namespaces_unit_of_group(&survey->namespaces, sockets.items[i].group);
 
+        if (unit != NULL && socket_row_is_loopback(row) && row->listens)
+            add(survey, (struct contact){CONTACT_LOCAL_LISTENER, unit, "", row->port, false});
         if (unit == NULL || socket_row_is_loopback(row))
             continue;
         if (!row->is_connected)
@@ -155,6 +172,22 @@ static void survey_host(struct survey *survey, uint8_t protocol)
         else if (!port_set_has(&listening, row->port) && find_peer(survey, row, peer))
             add(survey, (struct contact){CONTACT_PEER, unit, peer, row->peer_port, udp});
     }
+}
+
+/* The kernel does not name the control group of a Unix socket, but only its user. */
+static void on_unix_listener(const char *name, uid_t uid, void *data)
+{
+    struct survey *survey = data;
+    const char *unit = namespaces_unit_of_user(&survey->namespaces, uid);
+
+    if (unit != NULL)
+        add(survey, (struct contact){.kind = CONTACT_LOCAL_LISTENER, .unit = unit, .other = name});
+}
+
+static void survey_unix(struct survey *survey)
+{
+    if (!socket_list_ask_unix(on_unix_listener, survey))
+        add_for_each(survey, &survey->namespaces.host, (struct contact){.kind = CONTACT_HIDDEN, .other = ""});
 }
 
 /* ---- a container's network ---- */
@@ -211,7 +244,7 @@ static void read_flows(struct survey *survey)
     survey->has_read_flows = true;
     survey->lacks_flows = table == NULL;
     while (table != NULL && fgets(line, sizeof line, table) != NULL)
-        if (parse_flow(line, &flow.row) && flow.row.peer_port != DNS_PORT)
+        if (parse_flow(line, &flow.row) && !is_name_server(survey, &flow.row))
             socket_list_add(&survey->flows, &flow);
 }
 
@@ -280,8 +313,13 @@ int contacts_answer(const Fleet__HostRequest *request, bool user, json_t **ret, 
     r = namespaces_find(&units, user, &survey.namespaces);
     if (r < 0)
         return err_set(err, r, "it cannot read /proc");
+    name_servers_add(&survey.name_servers);
     survey_host(&survey, IPPROTO_TCP);
     survey_host(&survey, IPPROTO_UDP);
+    survey_unix(&survey);
+    for (size_t i = 0; survey.namespaces.has_loose_container && i < request->n_units; i++)
+        add(&survey,
+            (struct contact){.kind = CONTACT_LOOSE_CONTAINER, .unit = request->units[i], .other = ""});
     NAME_MAP_FOREACH (const struct net_namespace, namespace, &survey.namespaces.others)
         if (name_set_count(&namespace->wanted) > 0)
             survey_container(&survey, namespace);

@@ -138,28 +138,52 @@ static bool only_waits(pid_t pid)
            (streq(name, "catatonit\n") || streq(name, "pause\n"));
 }
 
+static void add_owner(struct name_map *owners, uint64_t number, const char *unit)
+{
+    _cleanup_(freep) char *key = xasprintf("%" PRIu64, number);
+    char **owner = NAME_MAP_ENSURE(owners, key, char *);
+
+    *owner = *owner ?: xstrdup(unit);
+}
+
+static const char *find_owner(const struct name_map *owners, uint64_t number)
+{
+    _cleanup_(freep) char *key = xasprintf("%" PRIu64, number);
+    char *const *owner = name_map_get(owners, key);
+
+    return owner != NULL ? *owner : NULL;
+}
+
 static void add_group(struct namespaces *all, pid_t pid, const char *unit)
 {
-    _cleanup_(freep) char *group = NULL, *path = NULL, *key = NULL;
+    _cleanup_(freep) char *group = NULL, *path = NULL;
     struct stat st;
-    char **owner;
 
     if (sd_pid_get_cgroup(pid, &group) < 0)
         return;
     path = xasprintf("%s%s", cgroup_root(), group);
-    if (stat(path, &st) < 0)
-        return;
-    key = xasprintf("%" PRIu64, (uint64_t)st.st_ino);
-    owner = NAME_MAP_ENSURE(&all->groups, key, char *);
-    *owner = *owner ?: xstrdup(unit);
+    if (stat(path, &st) == 0)
+        add_owner(&all->groups, st.st_ino, unit);
+}
+
+/* Root also runs the host's own services, so it stands for no unit. */
+static void add_user(struct namespaces *all, pid_t pid, const char *unit)
+{
+    _cleanup_(freep) char *path = xasprintf("/proc/%d", (int)pid);
+    struct stat st;
+
+    if (stat(path, &st) == 0 && st.st_uid != 0)
+        add_owner(&all->users, st.st_uid, unit);
 }
 
 const char *namespaces_unit_of_group(const struct namespaces *namespaces, uint64_t group)
 {
-    _cleanup_(freep) char *key = xasprintf("%" PRIu64, group);
-    char *const *owner = name_map_get(&namespaces->groups, key);
+    return find_owner(&namespaces->groups, group);
+}
 
-    return owner != NULL ? *owner : NULL;
+const char *namespaces_unit_of_user(const struct namespaces *namespaces, uid_t uid)
+{
+    return find_owner(&namespaces->users, uid);
 }
 
 static struct net_namespace *ensure_other(struct namespaces *all, ino_t id, pid_t pid, const char *unit)
@@ -179,6 +203,14 @@ static bool is_of_a_user(pid_t pid)
     return sd_pid_get_owner_uid(pid, &uid) >= 0 && uid != 0;
 }
 
+/* Docker and Podman give a container such a scope, unless it stays in the service that starts it. */
+static bool is_container_scope(const char *unit)
+{
+    if (!str_has_suffix(unit, ".scope") || str_has_prefix(unit, "libpod-conmon-"))
+        return false;
+    return str_has_prefix(unit, "docker-") || str_has_prefix(unit, "libpod-");
+}
+
 static void add_process(struct namespaces *all, const struct name_set *wanted, bool user, ino_t host,
                         pid_t pid)
 {
@@ -193,11 +225,16 @@ static void add_process(struct namespaces *all, const struct name_set *wanted, b
     if (r < 0 && identify(pid) == 0)
         return;
     namespace = id == host ? &all->host : ensure_other(all, id, pid, unit);
+    if (unit != NULL && is_container_scope(unit))
+        all->has_loose_container = true;
     if (unit == NULL || !name_set_has(wanted, unit))
         return;
     name_set_add(&namespace->wanted, unit);
-    if (id == host)
-        add_group(all, pid, unit);
+    if (id != host)
+        return;
+    add_group(all, pid, unit);
+    if (!user) /* Otherwise all units have the user of fleetd. */
+        add_user(all, pid, unit);
 }
 
 int namespaces_find(const struct name_set *wanted, bool user, struct namespaces *ret)
@@ -235,4 +272,5 @@ void namespaces_done(struct namespaces *namespaces)
     namespace_done(&namespaces->host);
     name_map_done(&namespaces->others, namespace_done);
     name_map_done(&namespaces->groups, freep);
+    name_map_done(&namespaces->users, freep);
 }

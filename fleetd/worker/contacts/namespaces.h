@@ -28,8 +28,9 @@ struct net_namespace {
 struct namespaces {
     struct net_namespace host;
     struct name_map others; /* struct net_namespace */
-    struct name_map
-        groups; /* char *: the wanted unit with a process in 'host', by its control group's inode. */
+    /* char *: a wanted unit with a process in 'host', by the inode of its control group, and by its user. */
+    struct name_map groups, users;
+    bool has_loose_container; /* A container runs outside of all services. */
 };
 
 /* 'user': the units belong to the user's service manager. Otherwise the users' own containers are left out,
@@ -39,6 +40,9 @@ void namespaces_done(struct namespaces *namespaces);
 
 /* The wanted unit that has this control group; NULL: none has. */
 const char *namespaces_unit_of_group(const struct namespaces *namespaces, uint64_t group);
+/* A wanted unit with a process of this user in the host's network; NULL: none has one, or the user is root.
+ */
+const char *namespaces_unit_of_user(const struct namespaces *namespaces, uid_t uid);
 /* The smallest one that has the address; NULL: none has. */
 const struct subnet *namespace_subnet_of(const struct net_namespace *namespace, const char *address);
 /* Whether it has ever sent anything by TCP or UDP. */

@@ -32,7 +32,7 @@ static const struct {
     [POINT_KEPT]             = {"kept",             0,                                         TO(RETURN_PREPARING) | TO(ENDED)},
     [POINT_RETURN_PREPARING] = {"return-preparing", IS_OPEN | GATES | RETURNS,                 TO(RETURN_CLOSING) | TO(KEPT)},
     [POINT_RETURN_CLOSING]   = {"return-closing",   IS_OPEN | GATES | RETURNS | CLOSES,        TO(RETURN_STOPPING) | TO(KEPT)},
-    [POINT_RETURN_STOPPING]  = {"return-stopping",  IS_DOWN | RETURNS,                         TO(EXCHANGING) | TO(KEPT)},
+    [POINT_RETURN_STOPPING]  = {"return-stopping",  IS_DOWN | RETURNS,                         TO(EXCHANGING) | TO(KEPT) | TO(TRYING)},
     [POINT_EXCHANGING]       = {"exchanging",       IS_DOWN | RETURNS,                         TO(RESTARTING)},
     [POINT_RESTARTING]       = {"restarting",       IS_OPEN | CLOSES | PAUSES_MIRRORS,         TO(ENDED)},
     [POINT_ENDED]            = {"ended",            0,                                         0},

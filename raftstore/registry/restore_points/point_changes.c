@@ -180,16 +180,11 @@ static void begin_copy(struct registry *registry, struct registry_point *point)
         points_move(registry, point, POINT_COPYING);
 }
 
-static void note_leak(struct registry_point *point, const char *leak)
+/* For a leak and a doubt. */
+static void keep_first(char **finding, const char *text)
 {
-    if (point->leak[0] == '\0')
-        registry_set_string(&point->leak, leak);
-}
-
-static void note_doubt(struct registry_point *point, const char *doubt)
-{
-    if (point->doubt[0] == '\0')
-        registry_set_string(&point->doubt, doubt);
+    if ((*finding)[0] == '\0')
+        registry_set_string(finding, text);
 }
 
 static void stop(struct registry *registry, struct registry_point *point, const Fleet__ChangePoint *command)
@@ -248,11 +243,22 @@ static void fail_trial(struct registry *registry, struct registry_point *point,
     stop(registry, point, command);
 }
 
-static void cancel_return(struct registry *registry, struct registry_point *point, const char *why)
+static void forget_return(struct registry *registry, struct registry_point *point, const char *why)
 {
     registry_set_string(&point->remark, why);
     registry_set_string(&point->user, "");
     note(registry, point, EVENT_POINT_FAILED, "cannot return to the restore point", why);
+}
+
+static void resume_trial(struct registry *registry, struct registry_point *point, const char *why)
+{
+    forget_return(registry, point, why);
+    points_move(registry, point, POINT_TRYING);
+}
+
+static void cancel_return(struct registry *registry, struct registry_point *point, const char *why)
+{
+    forget_return(registry, point, why);
     if (!point->was_opened) {
         _cleanup_(freep) char *reason = xstrdup(point->reason);
 
@@ -292,7 +298,7 @@ static void end_exchange(struct registry *registry, struct registry_point *point
     points_move(registry, point, POINT_RESTARTING);
     if (point_check_whole(registry, point, &err) < 0) {
         point->outcome = POINT_UNDONE;
-        note_leak(point, err.text);
+        keep_first(&point->leak, err.text);
     }
     parts_keep_replaced(registry, point);
     if (point->outcome == POINT_UNDONE)
@@ -327,6 +333,8 @@ static void step_back(struct registry *registry, struct registry_point *point,
 {
     if (command->to == POINT_KEPT)
         cancel_return(registry, point, command->reason);
+    else if (command->to == POINT_TRYING)
+        resume_trial(registry, point, command->reason);
     else if (command->to == POINT_RETURN_STOPPING)
         stop(registry, point, command);
     else if (command->to == POINT_EXCHANGING)
@@ -372,11 +380,12 @@ int registry_apply_change_point(struct registry *registry, const Fleet__ChangePo
         command->to == POINT_TRYING) {
         registry->version++;
         registry->point_changes++;
-        note_leak(point, command->leak);
-        note_doubt(point, command->doubt);
+        keep_first(&point->leak, command->leak);
+        keep_first(&point->doubt, command->doubt);
         return 0;
     }
     if (point == NULL || point->phase != command->from ||
+        (point->was_opened && command->to == POINT_TRYING) ||
         !point_may_move(point->phase, (enum point_phase)command->to))
         return registry_refuse(registry, -ESTALE, "%s", "the update has gone on in the meantime: try again");
     if (is_by_user || command->to == POINT_RETURN_PREPARING)
@@ -386,9 +395,9 @@ int registry_apply_change_point(struct registry *registry, const Fleet__ChangePo
     registry->version++;
     if (is_by_user)
         registry_set_string(&point->user, registry->user);
-    if (!point->was_opened && point->phase != POINT_RETURN_STOPPING)
-        note_leak(point, command->leak);
-    note_doubt(point, command->doubt);
+    if (!point->was_opened)
+        keep_first(&point->leak, command->leak);
+    keep_first(&point->doubt, command->doubt);
     step(registry, point, command);
     return 0;
 }
@@ -441,7 +450,7 @@ void registry_points_note_leaks(struct registry *registry)
         if (point->phase != POINT_TRYING || point->leak[0] != '\0' ||
             point_check_sealed(registry, point, &err) == 0)
             continue;
-        note_leak(point, err.text);
+        keep_first(&point->leak, err.text);
         registry->point_changes++;
     }
 }
@@ -457,7 +466,7 @@ void registry_points_note_restore(struct registry *registry, const char *unit)
         if (point->set == member->set && point->phase == POINT_KEPT)
             end_copies(registry, point, why);
         else if (point->set == member->set && point_is_open(point))
-            note_leak(point, why);
+            keep_first(&point->leak, why);
 }
 
 /* The lost history may have opened the routes, or have finished the return. So nothing that follows may
@@ -465,7 +474,7 @@ void registry_points_note_restore(struct registry *registry, const char *unit)
 void registry_points_restored(struct registry *registry)
 {
     for (struct registry_point *point = registry->open_points; point != NULL; point = point->open_next) {
-        note_leak(point, RESTORED);
+        keep_first(&point->leak, RESTORED);
         for (size_t i = 0; i < point->part_count; i++) {
             struct registry_move *part = (struct registry_move *)registry_move(registry, point->parts[i]);
 

@@ -9,7 +9,8 @@
  *                                         v          '-----> RETURN_STOPPING <----'
  *                         ENDED <- RESTARTING <- EXCHANGING <======='
  *
- * The units get other revisions only at "=>", while all are stopped. */
+ * The units get other revisions only at "=>", while all are stopped. A leak that shows in RETURN_STOPPING
+ * leads to KEPT, or back to TRYING while a home is away. */
 #pragma once
 
 #include "base/name_map.h"

@@ -39,7 +39,7 @@ static void each_phase_has_its_meaning_and_its_moves(void **state)
         "kept ------- return-preparing ended",
         "return-preparing og----r kept return-closing",
         "return-closing ogc---r kept return-stopping",
-        "return-stopping ogcsm-r kept exchanging",
+        "return-stopping ogcsm-r trying kept exchanging",
         "exchanging ogcsm-r restarting",
         "restarting o-c-m-- ended",
         "ended -------",

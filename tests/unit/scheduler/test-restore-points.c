@@ -318,12 +318,13 @@ static void each_contact_is_judged(void **state)
          "7844/udp of 2001:db8::1"},
         {BEFORE_THE_STOP, {CONTACT_PEER, SITE, "10.96.0.7", 5432, false}, POINT_RETURNED, ""},
         {BEFORE_THE_STOP, {CONTACT_PEER, SITE, "no address\n", 443, false}, POINT_RETURNED, ""},
-        {IN_THE_TRIAL, OUTSIDE(SITE), POINT_RETURNED, SITE " has connected to port 443 of 192.0.2.1"},
+        {IN_THE_TRIAL, OUTSIDE(DB), POINT_RETURNED, DB " has connected to port 443 of 192.0.2.1"},
+        {IN_THE_TRIAL, OUTSIDE(SITE), POINT_FAILED, SITE " is connected to"},
         {IN_THE_TRIAL, OUTSIDE(TASK), POINT_RETURNED, TASK " has connected to"},
         {IN_THE_TRIAL, OUTSIDE(EXTRA), POINT_FAILED, EXTRA " is connected to"},
         {AT_THE_FAILURE, OUTSIDE(EXTRA), POINT_FAILED, EXTRA " is connected to"},
         {DURING_THE_RETURN, OUTSIDE(EXTRA), POINT_FAILED, EXTRA " is connected to"},
-        {DURING_THE_RETURN, OUTSIDE(SITE), POINT_RETURNED, SITE " has connected to"},
+        {DURING_THE_RETURN, OUTSIDE(DB), POINT_RETURNED, DB " has connected to"},
         {IN_THE_TRIAL,
          {CONTACT_NEIGHBOUR, SITE, "proxy.service", 0, false},
          POINT_FAILED,
@@ -335,6 +336,14 @@ static void each_contact_is_judged(void **state)
         {BEFORE_THE_STOP, {CONTACT_NEIGHBOUR, SITE, "", 0, false}, POINT_FAILED, "has not started"},
         {IN_THE_TRIAL, {CONTACT_NEIGHBOUR, SITE, EXTRA, 0, false}, POINT_RETURNED, ""},
         {BEFORE_THE_STOP, {CONTACT_HIDDEN, SITE, "", 0, false}, POINT_FAILED, "does not show"},
+        {BEFORE_THE_STOP, {CONTACT_LOCAL_LISTENER, SITE, "", 3000, false}, POINT_FAILED, "3000 of localhost"},
+        {IN_THE_TRIAL,
+         {CONTACT_LOCAL_LISTENER, SITE, "/run/a\n", 0, false},
+         POINT_FAILED,
+         "listens on /run/a"},
+        {IN_THE_TRIAL, {CONTACT_LOCAL_LISTENER, TASK, "", 3000, false}, POINT_RETURNED, ""},
+        {IN_THE_TRIAL, {CONTACT_LOOSE_CONTAINER, SITE, "", 0, false}, POINT_FAILED, "may have started"},
+        {IN_THE_TRIAL, {CONTACT_LOOSE_CONTAINER, TASK, "", 0, false}, POINT_RETURNED, ""},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -349,6 +358,52 @@ static void each_contact_is_judged(void **state)
             fail_msg("row %zu: %s: %s", i, point_outcome_to_string(point()->outcome), found);
         assert_int_equal(host("a")->asked[MOVE_TASK_EXCHANGE_POINT], rows[i].outcome != POINT_FAILED);
     }
+}
+
+static void an_announced_port_stands_for_all_clients(void **state)
+{
+    static const struct contact contacts[] = {
+        {CONTACT_LOCAL_LISTENER, DB, "/run/db/socket", 0, false},
+        {CONTACT_LOOSE_CONTAINER, DB, "", 0, false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(contacts); i++) {
+        if (i > 0)
+            world_done(w);
+        begin_shop();
+        w->contact = &contacts[i];
+        release(SITE, SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL);
+        private_web_fails();
+        pass(UPDATE_MS);
+        assert_int_equal(point()->outcome, POINT_RETURNED);
+    }
+}
+
+/* The routes must not open while the home is away, and its data must not be exchanged when it is back. */
+static void a_late_leak_waits_for_a_lost_home(void **state)
+{
+    static const struct contact tunnel = OUTSIDE(EXTRA);
+
+    begin_shop();
+    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2) "MachineID=bbbbbbbb\n", NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    lab.is_slow_to_start = true;
+    user_returns(false);
+    loses_power(w, "a");
+    pass(LOST_MS);
+    assert_int_equal(point()->phase, POINT_RETURN_STOPPING);
+    w->contact = &tunnel;
+    pass(1000);
+    w->contact = NULL;
+    lab.is_slow_to_start = false;
+    pass(UPDATE_MS);
+    assert_int_equal(point()->phase, POINT_TRYING);
+    assert_non_null(strstr(point()->leak, "may be a tunnel"));
+    opens_session(w, "a");
+    pass(UPDATE_MS);
+    assert_int_equal(point()->phase, POINT_KEPT);
+    assert_int_equal(host("a")->asked[MOVE_TASK_EXCHANGE_POINT], 0);
 }
 
 #define PREPARED_ALONE "ExecPrepare=/bin/true\nConflicts=web*\n" /* It moves without a handover. */
@@ -700,6 +755,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(each_trial_gets_its_verdict),
         TEST(each_contact_is_judged),
+        TEST(an_announced_port_stands_for_all_clients),
+        TEST(a_late_leak_waits_for_a_lost_home),
         TEST(a_snapshot_has_each_phase),
         TEST(a_new_history_returns_only_by_a_users_word),
         TEST(a_later_return_needs_the_users_word),

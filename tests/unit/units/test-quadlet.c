@@ -448,6 +448,39 @@ static void test_the_mark_of_automatic_updates(void **state)
     }
 }
 
+static struct unit_file *stored_container(const char *lines)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("[" QUADLET_SECTION "]\nFile=a.container\n[Container]\n%s\n", lines);
+    struct unit_file *file = NULL;
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    return file;
+}
+
+static void test_a_change_that_only_pulls(void **state)
+{
+    static const struct {
+        const char *before, *after;
+        bool only_pulls;
+    } cases[] = {
+        {"Image=x.org/a:1\nExec=a", "Image=x.org/a:2\nExec=a", true},
+        {"Image=x.org/a:1", "Image=x.org/a:1\n[" QUADLET_SECTION "]\nDigest=sha256:1\nRelease=2", true},
+        {"Image=x.org/a:1\nExec=a", "Image=x.org/a:2\nExec=b", false},
+        {"Image=x.org/a:1", "Image=x.org/a:1\nEnvironment=TOKEN=1", false},
+        {"Image=x.org/a:1", "Image=oci-archive:/a.tar", false},
+        {"Image=localhost/a:1", "Image=localhost/a:2", false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(unit_file_freep) struct unit_file *before = stored_container(cases[i].before),
+                                                    *after = stored_container(cases[i].after);
+
+        if (release_only_pulls(before, after) != cases[i].only_pulls)
+            fail_msg("%s", cases[i].after);
+    }
+}
+
 static void test_tags_that_span_major_versions(void **state)
 {
     static const char *const spanning[] = {"postgres",
@@ -571,6 +604,7 @@ int main(void)
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_the_stored_form_must_fit_the_name),
         cmocka_unit_test(test_the_mark_of_automatic_updates),
+        cmocka_unit_test(test_a_change_that_only_pulls),
         cmocka_unit_test(test_tags_that_span_major_versions),
         cmocka_unit_test(test_warnings),
         cmocka_unit_test(test_plain_run),
