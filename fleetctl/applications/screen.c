@@ -143,7 +143,7 @@ static void add_release(struct screen *screen)
 static void add_restore_point(struct screen *screen)
 {
     const json_t *point = json_object_get(screen->status, "restorePoint");
-    _cleanup_(freep) char *state = point != NULL ? point_words_state(point, wall_ms()) : NULL;
+    _cleanup_(freep) char *state = point != NULL ? point_words_state(point, wall_ms()) : NULL, *obstacle = NULL;
 
     if (point == NULL)
         return;
@@ -152,8 +152,11 @@ static void add_restore_point(struct screen *screen)
         return;
     }
     add_field(screen, "Rollback", xasprintf("to the restore point %s", state), 2);
-    if (point_has_outcome(point, "failed"))
-        add_field(screen, "", xasprintf("fleetctl rollback --with-state %s", screen->argument), 2);
+    if (!point_has_outcome(point, "failed"))
+        return;
+    obstacle = point_words_obstacle(point);
+    add_field(screen, "", xasprintf("not by itself, because %s", obstacle), screen->detail.lines);
+    add_field(screen, "", xasprintf("fleetctl rollback --with-state %s", screen->argument), 2);
 }
 
 static void add_survival(struct screen *screen)

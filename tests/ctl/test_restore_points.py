@@ -205,7 +205,9 @@ def test_status_and_list_releases_show_the_restore_point(b: Bench) -> None:
             (point("exchanging", "undone"), "Update: returning to before release 7", "data returning"),
             (point("kept", "done", **kept),
              "from before release 7, on node2 and node3; 2h 0min old, expires in 2", "restore point"),
-            (point("kept", "failed", **kept), "fleetctl rollback --with-state shop/", "restore point"),
+            (point("kept", "failed", leak="it has a port", **kept),
+             "not by itself, because it may have acknowledged writes: it has a port fleetctl rollback --with-state shop/",
+             "restore point"),
             (point("ended", "aborted"), None, "aborted")):
         if line is not None:
             test_application_status.has_shop(b, {"restorePoint": state})
