@@ -47,6 +47,13 @@ static const struct registry_machine *member(const struct scheduler *scheduler, 
     return machine != NULL && machine->registered && !host->removed ? machine : NULL;
 }
 
+bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = member(scheduler, host);
+
+    return machine != NULL && machine->awaited && !machine->lost;
+}
+
 static uint64_t silent_ms(const struct scheduler *scheduler, const struct host *host)
 {
     return scheduler->now_ms - host->heard_ms;

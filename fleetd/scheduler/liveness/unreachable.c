@@ -29,13 +29,6 @@ static bool may_run(const struct scheduler *scheduler, const struct host *host, 
     return scheduler_unheard_end_ms(scheduler, host, unit) != 0;
 }
 
-bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host)
-{
-    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
-
-    return machine != NULL && machine->registered && !host->removed && machine->awaited && !machine->lost;
-}
-
 bool scheduler_daemon_was_stopped(const struct scheduler *scheduler, const struct host *host)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
