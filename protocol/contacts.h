@@ -9,8 +9,9 @@
 
 #include <stdbool.h>
 
-#define CONTACTS_KEY "contacts"
-#define CONTACTS_MAX 2048u /* A host with more responds with an error. */
+#define CONTACTS_DNS_PORT 53u
+#define CONTACTS_KEY      "contacts"
+#define CONTACTS_MAX      2048u /* A host with more responds with an error. */
 
 /* Responses have these numbers. */
 enum contact_kind {
@@ -18,7 +19,8 @@ enum contact_kind {
     CONTACT_PEER,     /* The unit has opened a connection to 'port' at 'other', an address of another host. */
     CONTACT_NEIGHBOUR, /* A container of the unit 'other' is in a network of the unit; "": it has no unit. */
     CONTACT_HIDDEN,    /* The kernel does not show all contacts of the unit. */
-    /* Only programs on the host can connect to the unit: to TCP 'port', or to the Unix socket 'other'. */
+    /* Only programs on the host can connect to the unit: to TCP 'port', or to the Unix socket 'other'.
+     * With neither, the kernel does not list Unix sockets. */
     CONTACT_LOCAL_LISTENER,
     CONTACT_LOOSE_CONTAINER, /* The host runs a container outside of all services. The unit may have started
                                 it. */

@@ -143,7 +143,8 @@ static void add_release(struct screen *screen)
 static void add_restore_point(struct screen *screen)
 {
     const json_t *point = json_object_get(screen->status, "restorePoint");
-    _cleanup_(freep) char *state = point != NULL ? point_words_state(point, wall_ms()) : NULL, *obstacle = NULL;
+    _cleanup_(freep) char *state = point != NULL ? point_words_state(point, wall_ms()) : NULL,
+                          *obstacle = NULL;
 
     if (point == NULL)
         return;

@@ -165,7 +165,7 @@ def test_no_command_enters_a_trial(cluster: Cluster) -> None:
 @lab_test(tier="long")
 def test_a_container_that_a_script_starts_is_a_leak(cluster: Cluster) -> None:
     [host], image = cluster.hosts, image_of(cluster)
-    host.write("/srv/start.sh", f"exec podman run --rm --replace --name=scripted --stop-timeout=0 -p 3002:8080 {image}\n")
+    host.write("/srv/start.sh", f"exec podman run --rm --replace --name=scripted --stop-timeout=0 {image}\n")
     server = ("scripted/scripted-web", "sh /srv/start.sh", "ExecStop=-podman stop scripted")
     write_service(host, *server)
     apply(cluster, "scripted")
@@ -173,6 +173,12 @@ def test_a_container_that_a_script_starts_is_a_leak(cluster: Cluster) -> None:
     write_service(host, *server, "ExecStartPost=false")
     fail(cluster, "scripted", "scripted-web.service may have started a container")
     cluster.ctl(host, "destroy", "scripted/")
+    podman(host, "run", "-d", "--replace", "--name=scripted", image)
+    write_service(host, "beside/beside-web", "sleep infinity")
+    apply(cluster, "beside")
+    write_service(host, "beside/beside-web", "sh -c 'sleep 1.5; false'")
+    fail(cluster, "beside")
+    cluster.ctl(host, "destroy", "beside/")
     podman(host, "rm", "--force", "--ignore", "--time=0", "scripted")
 
 

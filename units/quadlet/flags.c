@@ -46,3 +46,12 @@ void quadlet_own_flags(const struct unit_file *file, struct strlist *ret)
     quadlet_list(file, is_pod ? "Pod" : "Container", "PodmanArgs", &words);
     quadlet_read_flags(&words, 0, ret);
 }
+
+void quadlet_own_name_servers(const struct unit_file *file, const char *section, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist flags = {0};
+
+    quadlet_list(file, section, "DNS", ret);
+    quadlet_own_flags(file, &flags);
+    quadlet_flag_values(&flags, "dns", ret);
+}

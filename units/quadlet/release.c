@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "units/notation.h"
 #include "units/requirements.h"
+#include "units/restart.h"
 #include "units/text.h"
 
 #define ALPHANUMERIC    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -60,25 +61,26 @@ bool release_is_marked(const struct unit_file *file)
 }
 
 /* NULL: the unit pulls no image. */
-static char *text_without_image(const struct unit_file *file)
+static struct unit_file *without_image(const struct unit_file *file)
 {
     _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file, NULL);
-    _cleanup_(unit_file_freep) struct unit_file *rest = unit_file_new();
+    struct unit_file *rest;
 
     if (!quadlet_pulls(quadlet))
         return NULL;
+    rest = unit_file_new();
     for (size_t i = 0; i < file->count; i++)
         unit_file_add(rest, file->options[i].section, file->options[i].name, file->options[i].value);
     quadlet_set_digest(rest, "");
     unit_file_remove(rest, "Container", "Image");
-    return unit_file_serialize(rest, NULL);
+    return rest;
 }
 
 bool release_only_pulls(const struct unit_file *before, const struct unit_file *after)
 {
-    _cleanup_(freep) char *a = text_without_image(before), *b = text_without_image(after);
+    _cleanup_(unit_file_freep) struct unit_file *a = without_image(before), *b = without_image(after);
 
-    return a != NULL && b != NULL && streq(a, b);
+    return a != NULL && b != NULL && unit_difference(a, b) != UNIT_DIFFERS_INSIDE;
 }
 
 int release_check_tag(const char *tag, struct err *err)

@@ -32,7 +32,7 @@ static void list_own_ports(const struct preparation *p, const char *bridge, stru
 void restricted_list_entries(const struct preparation *p, struct strlist *ret)
 {
     _cleanup_(freep) char *bridge = restriction_name(RESTRICTED_BRIDGES, p->name);
-    _cleanup_(strlist_done) struct strlist flags = {0}, servers = {0};
+    _cleanup_(strlist_done) struct strlist servers = {0};
 
     strlist_take(ret, xasprintf(PORTS_RESTRICTED "%s", bridge));
     if (p->unit == NULL) /* The revision that runs has the same bridge. */
@@ -47,9 +47,7 @@ void restricted_list_entries(const struct preparation *p, struct strlist *ret)
             strlist_take(ret, xasprintf(PORTS_PROXY "%s", colon + 1));
     }
     list_own_ports(p, bridge, ret);
-    quadlet_list(p->file, quadlet_section(p->requirements->quadlet->kind), "DNS", &servers);
-    quadlet_own_flags(p->file, &flags);
-    quadlet_flag_values(&flags, "dns", &servers);
+    quadlet_own_name_servers(p->file, quadlet_section(p->requirements->quadlet->kind), &servers);
     for (size_t i = 0; i < servers.count; i++)
         if (network_address_scope(servers.items[i]) == ADDRESS_HOST)
             strlist_take(ret, xasprintf(PORTS_DNS "%s/%s", bridge, servers.items[i]));

@@ -313,7 +313,7 @@ static bool is_a_machine_expected(const struct api_request *request)
     return false;
 }
 
-/* A forwarded port and a command are ways into the application, like its routes. A job's pipe is its own. */
+/* A forwarded port is a route like the others. */
 static int check_open(const struct api_stream *stream, struct err *err)
 {
     const struct registry *registry = api_registry(stream->request);
@@ -321,6 +321,24 @@ static int check_open(const struct api_stream *stream, struct err *err)
     const char *name = point != NULL ? point_application_name(registry, point->set) : NULL;
 
     return point != NULL && point_closes_routes(point) ? err_set(err, -EBUSY, POINT_IS_BUSY, name, name) : 0;
+}
+
+/* What a command writes must not be discarded by a return that nobody has asked for. */
+static int check_no_trial(const struct api_stream *stream, struct err *err)
+{
+    const struct registry *registry = api_registry(stream->request);
+    const struct registry_point *point = registry_open_point_of(registry, stream->unit);
+
+    if (point == NULL || point->was_opened ||
+        (point->phase != POINT_TRYING && point->phase != POINT_RETURN_STOPPING))
+        return 0;
+    if (point_check_sealed(registry, point, &(struct err){0}) < 0)
+        return 0;
+    return err_set(
+        err, -EBUSY,
+        "%s/ is being updated in one stop, and a failure would discard what a command writes: wait "
+        "for the end, or use fleetctl journal",
+        point_application_name(registry, point->set));
 }
 
 static int choose(struct api_stream *stream, struct choice *best, struct err *err)
@@ -337,8 +355,10 @@ static int choose(struct api_stream *stream, struct choice *best, struct err *er
         r = choose_copy(stream, best, err);
     if (r < 0)
         return r;
+    if (best->machine != NULL && stream->port != 0)
+        return check_open(stream, err);
     if (best->machine != NULL)
-        return stream->port != 0 || stream->pipe_id[0] == '\0' ? check_open(stream, err) : 0;
+        return stream->pipe_id[0] == '\0' ? check_no_trial(stream, err) : 0;
     return err_set(err, -EBUSY, "%s is not active on %s; fleetctl list-units shows its state",
                    stream->port != 0 ? stream->service : stream->name,
                    stream->named_machine[0] != '\0' ? stream->named_machine : "any reachable machine");

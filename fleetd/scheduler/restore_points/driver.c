@@ -345,8 +345,14 @@ static void review_stopping(struct step *s)
 /* An ordinary rollout waits for ever, but it does not keep visitors out. */
 static enum trial_verdict judge_trial(struct step *s, struct err *why)
 {
-    const enum trial_verdict verdict = point_judge_trial(s->scheduler, s->point, age_ms(s), why);
+    enum trial_verdict verdict;
 
+    if (s->point->remark[0] !=
+        '\0') { /* A return was given up. Its cause stays, whatever the units do now. */
+        (void)err_set(why, -EIO, "%s", s->point->reason);
+        return TRIAL_FAILED;
+    }
+    verdict = point_judge_trial(s->scheduler, s->point, age_ms(s), why);
     if (verdict != TRIAL_WAITING || find_absent_home(s) != NULL) {
         s->run->waiting_ms = 0;
         return verdict == TRIAL_WAITING ? TRIAL_OPEN : verdict;

@@ -12,6 +12,7 @@
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
 #include "units/name.h"
+#include "units/quadlet/flags.h"
 #include "units/quadlet/release.h"
 
 #define SILENCE_MAX_MS 30000u
@@ -37,17 +38,19 @@ static char *port_key(const char *unit, unsigned port, bool udp)
     return xasprintf("%s %u%s", unit, port, udp ? "/udp" : "");
 }
 
-/* Only an announced port can be in Publish= or Needs=. So an application without one has no client that fleet
- * knows, and each way into it counts, also one from its own host. */
-static bool announces_any(const struct registry *registry, const struct registry_point *point)
+static bool publishes_any(const struct registry *registry, const struct registry_point *point)
 {
-    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
-        const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
+    _cleanup_(strlist_done) struct strlist services = {0};
 
-        if (unit != NULL && !entry->is_removed && registry_wanted_requirements(unit)->service.announces)
-            return true;
-    }
-    return false;
+    point_add_published(registry, point, &services);
+    return services.count > 0;
+}
+
+/* The visitors of an application without Publish= come by another way. No Needs= can name a unit that
+ * announces nothing, so each way into it counts, also one from its own host. */
+static bool has_unknown_clients(bool is_published, const struct registry_unit *unit)
+{
+    return !is_published && !registry_wanted_requirements(unit)->service.announces;
 }
 
 /* ---- queries ---- */
@@ -119,7 +122,7 @@ static bool is_due(const struct scheduler *scheduler, const struct looks *looks,
            scheduler->now_ms >= look->asked_ms + ATTEMPT_POLL_MS;
 }
 
-/* A return waits for such a machine anyway, and asks it when it is back. */
+/* Whether a machine without a session is not expected soon. The next steps wait for it, or give it up. */
 static bool is_away(const struct registry_point *point, const struct host *host)
 {
     if (host->state > MACHINE_SUSPECTED)
@@ -173,7 +176,7 @@ bool looks_review(struct scheduler *scheduler, const struct registry_point *poin
 {
     _cleanup_(strlist_done) struct strlist names = {0};
     struct name_map running = {0}; /* struct strlist, by machine. */
-    const bool is_announced = announces_any(scheduler->registry, point);
+    const bool is_published = publishes_any(scheduler->registry, point);
     bool is_complete = true;
 
     point_add_instances(scheduler->registry, point->set, &names);
@@ -181,7 +184,8 @@ bool looks_review(struct scheduler *scheduler, const struct registry_point *poin
         const struct registry_unit *unit = registry_unit(scheduler->registry, names.items[i]);
         _cleanup_(host_list_done) struct host_list hosts = scheduler_hosts_of(scheduler, unit->name);
 
-        if (!is_announced && str_has_suffix(unit->name, ".socket") && hosts.count > 0)
+        if (str_has_suffix(unit->name, ".socket") && hosts.count > 0 &&
+            has_unknown_clients(is_published, unit))
             NOTE(&looks->leak, "%s listens for clients that fleet does not know", unit->name);
         HOST_FOREACH (host, &hosts) {
             if (!point_is_returning(point))
@@ -206,8 +210,9 @@ struct judgement {
     const struct registry_point *point;
     struct looks *looks;
     const struct look *look;
+    const struct host *host; /* NULL: the leader has forgotten it. */
     const char *hostname;
-    bool is_announced; /* By announces_any(). */
+    bool is_published; /* The application is. */
     struct network services;
     struct name_set machines;  /* Their addresses. Empty until the first peer needs them. */
     struct name_set connected; /* The units whose first outside peer is judged. */
@@ -296,19 +301,44 @@ static void judge_local_listener(const struct judgement *j, const struct contact
     _cleanup_(freep) char *place = contact->port != 0 ? xasprintf("port %u of localhost", contact->port)
                                                       : utf8_plain(contact->other, ERROR_MAX);
 
-    if (!j->is_announced && name_set_has(&j->look->judged, contact->unit))
+    if (!name_set_has(&j->look->judged, contact->unit) ||
+        !has_unknown_clients(j->is_published, registry_application_member(j->registry, contact->unit)))
+        return;
+    if (place[0] == '\0')
+        NOTE(&j->looks->leak, "the kernel of %s does not show the Unix sockets of %s", j->hostname,
+             contact->unit);
+    else
         NOTE(&j->looks->leak, "%s listens on %s on %s, for clients that fleet does not know", contact->unit,
              place, j->hostname);
 }
 
+/* A service that has crashed has no process either. */
 static void judge_loose_container(const struct judgement *j, const struct contact *contact)
 {
-    const bool is_plain =
-        registry_application_member(j->registry, contact->unit)->requirements->quadlet == NULL;
+    const struct registry_unit *member = registry_application_member(j->registry, contact->unit);
+    const struct registry_unit *unit = registry_unit(j->registry, contact->unit);
 
-    if (!j->is_announced && is_plain && name_set_has(&j->look->judged, contact->unit))
+    if (unit == NULL || j->host == NULL || !copy_is_ready(host_report(j->host, unit->name), unit))
+        return;
+    if (member->requirements->quadlet == NULL && name_set_has(&j->look->judged, contact->unit) &&
+        has_unknown_clients(j->is_published, member))
         NOTE(&j->looks->leak, "%s may have started a container on %s whose ports fleet does not know",
              contact->unit, j->hostname);
+}
+
+/* The host has left out its own name servers. */
+static bool is_name_server(const struct judgement *j, const struct contact *contact)
+{
+    const struct registry_unit *member = registry_application_member(j->registry, contact->unit);
+    const struct quadlet *quadlet = member->requirements->quadlet;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(strlist_done) struct strlist servers = {0};
+
+    if (contact->port != CONTACTS_DNS_PORT || quadlet == NULL)
+        return false;
+    file = registry_content_parse(member->content);
+    quadlet_own_name_servers(file, quadlet_section(quadlet->kind), &servers);
+    return strlist_has(&servers, contact->other);
 }
 
 static void judge_peer(struct judgement *j, const struct contact *contact)
@@ -317,7 +347,7 @@ static void judge_peer(struct judgement *j, const struct contact *contact)
 
     if (network_address_scope(contact->other) != ADDRESS_HOST || is_in_cluster(j, contact->other))
         return;
-    if (!name_set_add(&j->connected, contact->unit))
+    if (is_name_server(j, contact) || !name_set_add(&j->connected, contact->unit))
         return;
     if (may_be_tunnel(j, contact->unit))
         NOTE(&j->looks->leak,
@@ -348,7 +378,7 @@ static void judge(struct judgement *j, const struct contact *contacts, size_t co
     _cleanup_(freep) char *services = registry_setting_text(j->registry, SETTING_SERVICE_NETWORK);
 
     (void)network_parse(services, &j->services, NULL);
-    j->is_announced = announces_any(j->registry, j->point);
+    j->is_published = publishes_any(j->registry, j->point);
     for (const struct contact *contact = contacts; contact < contacts + count; contact++) {
         if (!is_in_trial(j, contact->unit))
             continue;
@@ -391,6 +421,7 @@ bool looks_take_reply(const struct scheduler *scheduler, const struct registry_p
                                       .point = point,
                                       .looks = looks,
                                       .look = look,
+                                      .host = host_find(scheduler->hosts, name_map_name(look)),
                                       .hostname = scheduler_hostname(scheduler, name_map_name(look))},
                   contacts, count);
         return true;

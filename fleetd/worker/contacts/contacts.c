@@ -17,7 +17,8 @@
 #include "protocol/contacts.h"
 #include "protocol/private_ports.h"
 
-#define DNS_PORT 53u
+/* The sockets of a login, such as its bus. They have the user of a unit, but belong to none. */
+#define LOGIN_SOCKETS "/run/user/"
 /* All containers that name no network are on it, so it belongs to no application. */
 #define DEFAULT_BRIDGE PODMAN_BRIDGES "0"
 
@@ -106,7 +107,7 @@ static bool is_name_server(const struct survey *survey, const struct socket_row 
 {
     struct in6_addr address;
 
-    for (size_t i = 0; row->peer_port == DNS_PORT && i < survey->name_servers.count; i++)
+    for (size_t i = 0; row->peer_port == CONTACTS_DNS_PORT && i < survey->name_servers.count; i++)
         if (socket_address_parse(survey->name_servers.items[i], &address) &&
             IN6_ARE_ADDR_EQUAL(&address, &row->peer))
             return true;
@@ -180,14 +181,27 @@ static void on_unix_listener(const char *name, uid_t uid, void *data)
     struct survey *survey = data;
     const char *unit = namespaces_unit_of_user(&survey->namespaces, uid);
 
-    if (unit != NULL)
+    if (unit != NULL && !str_has_prefix(name, LOGIN_SOCKETS))
         add(survey, (struct contact){.kind = CONTACT_LOCAL_LISTENER, .unit = unit, .other = name});
 }
 
 static void survey_unix(struct survey *survey)
 {
     if (!socket_list_ask_unix(on_unix_listener, survey))
-        add_for_each(survey, &survey->namespaces.host, (struct contact){.kind = CONTACT_HIDDEN, .other = ""});
+        add_for_each(survey, &survey->namespaces.host,
+                     (struct contact){.kind = CONTACT_LOCAL_LISTENER, .other = ""});
+}
+
+/* A script either waits for its container in a program of the engine, or has ended. */
+static void survey_loose_containers(struct survey *survey, const struct name_set *units)
+{
+    const struct namespaces *all = &survey->namespaces;
+
+    if (!all->has_loose_container)
+        return;
+    NAME_SET_FOREACH (unit, units)
+        if (name_set_has(&all->with_engine, unit->name) || !name_set_has(&all->with_process, unit->name))
+            add(survey, (struct contact){.kind = CONTACT_LOOSE_CONTAINER, .unit = unit->name, .other = ""});
 }
 
 /* ---- a container's network ---- */
@@ -317,9 +331,7 @@ int contacts_answer(const Fleet__HostRequest *request, bool user, json_t **ret, 
     survey_host(&survey, IPPROTO_TCP);
     survey_host(&survey, IPPROTO_UDP);
     survey_unix(&survey);
-    for (size_t i = 0; survey.namespaces.has_loose_container && i < request->n_units; i++)
-        add(&survey,
-            (struct contact){.kind = CONTACT_LOOSE_CONTAINER, .unit = request->units[i], .other = ""});
+    survey_loose_containers(&survey, &units);
     NAME_MAP_FOREACH (const struct net_namespace, namespace, &survey.namespaces.others)
         if (name_set_count(&namespace->wanted) > 0)
             survey_container(&survey, namespace);

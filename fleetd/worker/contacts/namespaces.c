@@ -128,14 +128,30 @@ static ino_t identify(pid_t pid)
     return stat(path, &st) == 0 ? st.st_ino : 0;
 }
 
-/* Such a process only keeps the namespace of a pod. It is outside of the unit, and uses no network. */
-static bool only_waits(pid_t pid)
+/* 'programs' ends with NULL. */
+static bool runs_any(pid_t pid, const char *const *programs)
 {
     _cleanup_(freep) char *path = xasprintf("/proc/%d/comm", (int)pid);
     char name[32];
 
-    return file_read_head(path, name, sizeof name) > 0 &&
-           (streq(name, "catatonit\n") || streq(name, "pause\n"));
+    if (file_read_head(path, name, sizeof name) <= 0)
+        return false;
+    name[strcspn(name, "\n")] = '\0';
+    for (; *programs != NULL; programs++)
+        if (streq(name, *programs))
+            return true;
+    return false;
+}
+
+/* Such a process only keeps the namespace of a pod. It is outside of the unit, and uses no network. */
+static bool only_waits(pid_t pid)
+{
+    return runs_any(pid, (const char *const[]){"catatonit", "pause", NULL});
+}
+
+static bool runs_engine(pid_t pid)
+{
+    return runs_any(pid, (const char *const[]){"conmon", "docker", "docker-compose", "podman", NULL});
 }
 
 static void add_owner(struct name_map *owners, uint64_t number, const char *unit)
@@ -230,6 +246,9 @@ static void add_process(struct namespaces *all, const struct name_set *wanted, b
     if (unit == NULL || !name_set_has(wanted, unit))
         return;
     name_set_add(&namespace->wanted, unit);
+    name_set_add(&all->with_process, unit);
+    if (runs_engine(pid))
+        name_set_add(&all->with_engine, unit);
     if (id != host)
         return;
     add_group(all, pid, unit);
@@ -273,4 +292,6 @@ void namespaces_done(struct namespaces *namespaces)
     name_map_done(&namespaces->others, namespace_done);
     name_map_done(&namespaces->groups, freep);
     name_map_done(&namespaces->users, freep);
+    name_set_done(&namespaces->with_process);
+    name_set_done(&namespaces->with_engine);
 }

@@ -30,7 +30,9 @@ struct namespaces {
     struct name_map others; /* struct net_namespace */
     /* char *: a wanted unit with a process in 'host', by the inode of its control group, and by its user. */
     struct name_map groups, users;
-    bool has_loose_container; /* A container runs outside of all services. */
+    struct name_set with_process; /* The wanted units that have one. */
+    struct name_set with_engine;  /* Those that run a program of Docker or Podman. */
+    bool has_loose_container;     /* A container runs outside of all services. */
 };
 
 /* 'user': the units belong to the user's service manager. Otherwise the users' own containers are left out,

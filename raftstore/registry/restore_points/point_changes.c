@@ -240,6 +240,7 @@ static void fail_trial(struct registry *registry, struct registry_point *point,
         return;
     }
     registry_set_string(&point->reason, command->reason);
+    registry_set_string(&point->remark, "");
     stop(registry, point, command);
 }
 

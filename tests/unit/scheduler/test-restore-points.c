@@ -360,22 +360,27 @@ static void each_contact_is_judged(void **state)
     }
 }
 
-static void an_announced_port_stands_for_all_clients(void **state)
+static void a_way_in_from_the_host_counts_without_announce(void **state)
 {
-    static const struct contact contacts[] = {
-        {CONTACT_LOCAL_LISTENER, DB, "/run/db/socket", 0, false},
-        {CONTACT_LOOSE_CONTAINER, DB, "", 0, false},
+    static const struct {
+        struct contact contact;
+        enum point_outcome outcome;
+    } rows[] = {
+        {{CONTACT_LOCAL_LISTENER, SITE, "/run/web/socket", 0, false}, POINT_RETURNED},
+        {{CONTACT_LOOSE_CONTAINER, SITE, "", 0, false}, POINT_RETURNED},
+        {{CONTACT_LOCAL_LISTENER, DB, "", 3000, false}, POINT_FAILED},
+        {{CONTACT_LOCAL_LISTENER, DB, "", 0, false}, POINT_FAILED},
     };
 
-    for (size_t i = 0; i < ARRAY_SIZE(contacts); i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         if (i > 0)
             world_done(w);
         begin_shop();
-        w->contact = &contacts[i];
+        w->contact = &rows[i].contact;
         release(SITE, SITE_AT(2) "Announce=80\nPrivatePorts=yes\n", NULL);
         private_web_fails();
         pass(UPDATE_MS);
-        assert_int_equal(point()->outcome, POINT_RETURNED);
+        assert_int_equal(point()->outcome, rows[i].outcome);
     }
 }
 
@@ -403,6 +408,7 @@ static void a_late_leak_waits_for_a_lost_home(void **state)
     opens_session(w, "a");
     pass(UPDATE_MS);
     assert_int_equal(point()->phase, POINT_KEPT);
+    assert_int_equal(point()->outcome, POINT_FAILED); /* Although all units are healthy. */
     assert_int_equal(host("a")->asked[MOVE_TASK_EXCHANGE_POINT], 0);
 }
 
@@ -755,7 +761,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(each_trial_gets_its_verdict),
         TEST(each_contact_is_judged),
-        TEST(an_announced_port_stands_for_all_clients),
+        TEST(a_way_in_from_the_host_counts_without_announce),
         TEST(a_late_leak_waits_for_a_lost_home),
         TEST(a_snapshot_has_each_phase),
         TEST(a_new_history_returns_only_by_a_users_word),

@@ -466,6 +466,10 @@ static void test_a_change_that_only_pulls(void **state)
     } cases[] = {
         {"Image=x.org/a:1\nExec=a", "Image=x.org/a:2\nExec=a", true},
         {"Image=x.org/a:1", "Image=x.org/a:1\n[" QUADLET_SECTION "]\nDigest=sha256:1\nRelease=2", true},
+        {"Image=x.org/a:1\n[X-Fleet]\nX-ComposeChecksum=1", "Image=x.org/a:2\n[X-Fleet]\nX-ComposeChecksum=2",
+         true},
+        {"Image=x.org/a:1\n[X-Fleet-Files]\nManifest=1", "Image=x.org/a:1\n[X-Fleet-Files]\nManifest=2",
+         false},
         {"Image=x.org/a:1\nExec=a", "Image=x.org/a:2\nExec=b", false},
         {"Image=x.org/a:1", "Image=x.org/a:1\nEnvironment=TOKEN=1", false},
         {"Image=x.org/a:1", "Image=oci-archive:/a.tar", false},
