@@ -65,6 +65,10 @@ def versions(site: Site) -> set[str]:
     return {machine["version"] for machine in site.listed("list-machines")}
 
 
+def outdated(said: str) -> set[str]:
+    return set(re.findall(r"The add-on (\w+) is outdated", said))
+
+
 def fail(judge: Judge, law: int, complaint: str) -> None:
     raise AssertionError(f"law {law}: {complaint}")
 
@@ -91,26 +95,31 @@ def test_setup_upgrades_all_of_3_2_0_undisturbed(lab: Lab) -> None:
     assert site.addons | set(site.names) == {re.split(r"[-@.]", unit)[0] for unit in before}, sorted(before)
 
     give_tarball(lab)
+    began = time.monotonic()
     said = laptop(lab, "fleetctl setup")
-    print(said)
+    load = {name: len(site.visits(name, began)) for name in site.names}
+    print(f"{said}setup took {time.monotonic() - began:.0f} s, with these requests meanwhile: {load}", flush=True)
+    assert all(load.values()), load
     wait_newest_level(site.cluster, site.desk)
     assert versions(site) == {VERSION}
     upgraded_at = time.monotonic()
     for name in site.names:
         wait_until(lambda: site.mirror(name), 120, f"a new copy of {name}",
                    accept=lambda mirror: mirror["ageSeconds"] + 2 < time.monotonic() - upgraded_at)
+    judge.rest()
     check_visits(judge)
     assert processes(site) == before
     assert {name: site.host(name) for name in site.names} == homes
     print(f"{sum(map(len, before.values()))} units have run on, and none of "
           f"{sum(len(site.visits(name)) for name in site.names)} requests has failed", flush=True)
 
-    outdated = re.findall(r"The add-on (\w+) is outdated", said)
-    assert outdated, said
-    for name in outdated:
+    assert outdated(said) >= {"alerts", "backup", "postgres", "publish"}, said
+    for name in sorted(outdated(said)):
         with judge.interrupting(*["shop", "blog"] * (name == "postgres")):
             judge.run(f"fleetctl apply --install {name}/")
     judge.run("fleetctl add --now updates")
+    said = laptop(lab, "fleetctl setup")
+    assert "need no change" in said and not outdated(said), said
     judge.rest()
     check_visits(judge)
     after = processes(site)
