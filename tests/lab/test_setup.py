@@ -290,9 +290,10 @@ def upgrade_undisturbed(lab: Lab, commit: str, version: str) -> None:
     begin_again(lab)
     give_tarball(lab, "old", previous_tarball(commit))
     laptop(lab, f"{SETUP} --package=old.tar.gz")
-    deploy(lab, "old/bin/fleetctl --tunnel=root@node1")
+    old = "old/bin/fleetctl --tunnel=root@node2:2222"  # The shell of node1 prints a greeting, which breaks its tunnel.
+    deploy(lab, old)
     lab.node4.write(f"{HOME}/alerts.service", "[Service]\nExecStart=/bin/true\n[X-Fleet]\nAddOn=alerts 1\n")
-    laptop(lab, "old/bin/fleetctl --tunnel=root@node1 submit alerts.service")
+    laptop(lab, f"{old} submit alerts.service")
     [leader] = [member["hostname"] for member in json.loads(laptop(lab, "fleetctl list-members -o json")) if member["leader"]]
     with undisturbed(lab):
         said = laptop(lab, "fleetctl setup")
