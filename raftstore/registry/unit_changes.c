@@ -15,6 +15,7 @@
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "raftstore/registry/served_ports.h"
 #include "raftstore/registry/state.h"
 #include "raftstore/registry/successors.h"
@@ -58,8 +59,10 @@ static void forget_missing(const struct registry *registry, struct registry_unit
             registry_replicas_remove_number(&template->replicas, template->replicas.numbers[i]);
 }
 
-/* While a rollout waits for a user, new replicas get the content that was healthy before. */
-static const struct registry_content *content_of_new(const struct registry_unit *template)
+/* While a rollout waits for a user, new replicas get the content that was healthy before, if it still fits
+ * the data. */
+static const struct registry_content *content_of_new(const struct registry *registry,
+                                                     const struct registry_unit *template)
 {
     const struct registry_revision *rollout = registry_rollout(template), *healthy;
 
@@ -67,7 +70,9 @@ static const struct registry_content *content_of_new(const struct registry_unit 
         (rollout->state == ROLLOUT_RUNNING && (!rollout->canary || rollout->resumed)))
         return template->content;
     healthy = registry_last_healthy(template);
-    return healthy != NULL ? healthy->content : template->content;
+    if (healthy == NULL || registry_precedes_migration(registry, template, healthy))
+        return template->content;
+    return healthy->content;
 }
 
 static bool has_earlier_rollout(const struct registry *registry, const struct registry_unit *template)
@@ -92,7 +97,7 @@ static void join_rollout(struct registry *registry, const struct registry_unit *
 static void add_missing(struct registry *registry, struct registry_unit *template, bool are_excused)
 {
     const unsigned wanted = registry_replicas_wanted(template);
-    const struct registry_content *content = content_of_new(template);
+    const struct registry_content *content = content_of_new(registry, template);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
     change.has_text = true;

@@ -410,10 +410,11 @@ static void review_kept(struct step *s)
     const uint64_t now_ms = scheduler_wall_ms(s->scheduler),
                    end_ms = s->point->verdict_wall_ms + POINT_KEEP_MS;
 
-    s->run->due_ms =
-        s->scheduler->now_ms + earlier_ms(end_ms > now_ms ? end_ms - now_ms : UINT64_MAX, EXPIRY_CHECK_MS);
     if (now_ms >= end_ms && !point_is_way_out(s->scheduler->registry, s->point))
         propose(s, POINT_ENDED, "it is seven days old");
+    else
+        s->run->due_ms = s->scheduler->now_ms +
+                         earlier_ms(end_ms > now_ms ? end_ms - now_ms : UINT64_MAX, EXPIRY_CHECK_MS);
 }
 
 /* ---- the return ---- */

@@ -3,6 +3,8 @@
 
 #include "raftstore/registry/releases/advice.h"
 
+#include <errno.h>
+
 #include <string.h>
 
 #include "base/alloc.h"
@@ -100,16 +102,21 @@ static bool is_failed_rollback(const struct registry *registry, const struct reg
            registry_open_point_of(registry, unit->name) == NULL;
 }
 
-/* The point from before the release that has failed, or that a rollback has undone without its data. */
+/* The point from before the release that has failed, or that a rollback has undone without its data. NULL:
+ * there is none to which the application can return. */
 static const struct registry_point *find_point(const struct registry *registry,
                                                const struct registry_unit *unit)
 {
     const struct registry_point *point = registry_kept_point(registry, unit->set, 0);
+    Fleet__ChangePoint plan;
 
-    if (point != NULL && point->outcome == POINT_FAILED)
-        return point;
-    return is_failed_rollback(registry, unit) ? registry_crossed_point(registry, unit, registry_rollout(unit))
-                                              : NULL;
+    if (point == NULL || point->outcome != POINT_FAILED)
+        point = is_failed_rollback(registry, unit)
+                    ? registry_crossed_point(registry, unit, registry_rollout(unit))
+                    : NULL;
+    if (point == NULL || point_plan_return(registry, point, true, true, &plan, &(struct err){0}) == -ESTALE)
+        return NULL;
+    return point;
 }
 
 char *release_way_back_for_data(const struct registry *registry, const struct registry_unit *unit)

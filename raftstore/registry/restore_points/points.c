@@ -266,21 +266,41 @@ const struct registry_point *registry_holding_point(const struct registry *regis
     return NULL;
 }
 
+static bool precedes(const struct registry *registry, const struct registry_unit *unit,
+                     const struct registry_revision *revision, const struct registry_point *point)
+{
+    const struct point_unit *entry = point->set == unit->set ? entry_of(registry, point, unit) : NULL;
+
+    if (entry == NULL || !entry->is_changed)
+        return false;
+    return revision->number <= entry->revision || streq(revision->content->hash, entry->hash);
+}
+
+/* Whether the new revisions have got the data, and no return has taken that back. */
+static bool may_have_migrated(const struct registry_point *point)
+{
+    if (point->outcome == POINT_UNDECIDED)
+        return point->phase == POINT_TRYING || point->phase == POINT_RETURN_STOPPING;
+    return point->outcome == POINT_DONE || point->outcome == POINT_FAILED;
+}
+
+bool registry_precedes_migration(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *revision)
+{
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next)
+        if (may_have_migrated(point) && precedes(registry, unit, revision, point))
+            return true;
+    return false;
+}
+
 const struct registry_point *registry_crossed_point(const struct registry *registry,
                                                     const struct registry_unit *unit,
                                                     const struct registry_revision *to)
 {
-    const struct registry_point *crossed = NULL;
-
-    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
-        const struct point_unit *entry =
-            point->set == unit->set && point->phase == POINT_KEPT ? entry_of(registry, point, unit) : NULL;
-
-        if (entry != NULL && entry->is_changed &&
-            (to->number <= entry->revision || streq(to->content->hash, entry->hash)))
-            crossed = crossed ?: point;
-    }
-    return crossed;
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next)
+        if (point->phase == POINT_KEPT && precedes(registry, unit, to, point))
+            return point;
+    return NULL;
 }
 
 const struct registry_point *registry_undone_point(const struct registry *registry, const char *unit)
@@ -322,7 +342,7 @@ static const struct registry_release *newest_forward(const struct registry *regi
 
 static bool has_taken_back(const struct registry_point *point, const struct registry_release *release)
 {
-    if (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE)
+    if (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE && point->outcome != POINT_ABORTED)
         return false;
     return release->number == point->release || (point->was_opened && release->id < point->verdict_version);
 }
@@ -343,8 +363,11 @@ int point_check_start(const struct registry *registry, const struct registry_uni
 
         if (point->set == member->set && has_taken_back(point, release) && is_added)
             return err_set(err, -EBUSY,
-                           "it came with a release that was rolled back with its data, and may migrate that "
-                           "data again: apply the application's files, or run fleetctl destroy %s",
+                           "it came with a release that was %s: apply the application's files, or run "
+                           "fleetctl destroy %s",
+                           point->outcome == POINT_ABORTED
+                               ? "aborted, and may migrate the data of the earlier one"
+                               : "rolled back with its data, and may migrate that data again",
                            member->name);
     }
     return 0;

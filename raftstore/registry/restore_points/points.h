@@ -128,11 +128,15 @@ const struct registry_point *registry_holding_point(const struct registry *regis
 const struct registry_point *registry_crossed_point(const struct registry *registry,
                                                     const struct registry_unit *unit,
                                                     const struct registry_revision *to);
+/* Whether the revision is from before a release that may have migrated the data, also if its point has ended.
+ */
+bool registry_precedes_migration(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *revision);
 /* The point to which a user has last returned the unit's application, while a unit still has its earlier
  * file from that; NULL: there is none. */
 const struct registry_point *registry_undone_point(const struct registry *registry, const char *unit);
-/* -EBUSY: a return has unloaded the unit, because it came after the restore point, and no release has
- * followed. Its program may migrate the data again, beside the old ones. */
+/* -EBUSY: a return or an abort has unloaded the unit, because it came after the restore point, and no release
+ * has followed. Its program may migrate the data, beside the old ones. */
 int point_check_start(const struct registry *registry, const struct registry_unit *unit, struct err *err);
 
 /* NULL: the part is deleted, or no unit has its home there any more. */

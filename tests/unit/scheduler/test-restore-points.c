@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/restore_points/progress.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/releases/advice.h"
 #include "raftstore/registry/releases/verdict.h"
 #include "raftstore/registry/restore_points/failures.h"
 #include "raftstore/registry/restore_points/points.h"
@@ -46,6 +47,7 @@ static void release(const char *name, ...)
         change->text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
         change->desired = LAUNCHED;
         change->roll = !streq(name, TASK);
+        change->file_replicas = strstr(text, "Replicas=1") != NULL ? 2 : 0; /* It counts from 1. */
         change->set = 1;
         change->directory = (char *)"/shop";
         change->begins_point = streq(name, SITE) && registry_unit(w->registry, SITE) != NULL;
@@ -577,6 +579,53 @@ static void a_return_unloads_what_its_release_has_started(void **state)
     assert_int_equal(version_of(EXTRA), 0);
 }
 
+static void only_a_release_starts_what_an_aborted_one_has_added(void **state)
+{
+    struct err err = {0};
+
+    begin_shop();
+    first_pass_fails();
+    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2), NULL);
+    reach(POINT_ENDED);
+    assert_int_equal(point()->outcome, POINT_ABORTED);
+    assert_int_equal(point_check_start(w->registry, registry_unit(w->registry, EXTRA), &err), -EBUSY);
+    assert_piece(err.text, "aborted");
+    user_stops(w, DB);
+    assert_int_equal(point_check_start(w->registry, registry_unit(w->registry, DB), &err), 0);
+}
+
+#define WORKER "worker@.service"
+
+static void a_new_replica_gets_no_code_from_before_a_migration(void **state)
+{
+    begin_shop();
+    release(WORKER, PLAIN_AT(1) "Replicas=1\n", NULL);
+    pass(5000);
+    release(SITE, SITE_AT(2) "Announce=80\n", WORKER, PLAIN_AT(2) "Replicas=1\n", NULL);
+    fails_in_trial("worker@1.service");
+    reach(POINT_KEPT);
+    assert_int_equal(point()->outcome, POINT_FAILED);
+    user_scales(w, WORKER, 2);
+    assert_int_equal(version_of("worker@2.service"), 2);
+}
+
+static void no_remedy_names_a_return_that_is_refused(void **state)
+{
+    _cleanup_(freep) char *before = NULL, *after = NULL;
+
+    begin_shop();
+    release(SITE, SITE_AT(2) "Announce=80\n", NULL);
+    web_fails();
+    reach(POINT_KEPT);
+    before = release_way_back_for_data(w->registry, registry_unit(w->registry, DB));
+    assert_piece(before, "--with-state");
+    user_destroys(w, SITE);
+    release(SITE, SITE_AT(3), NULL);
+    assert_int_equal(point()->phase, POINT_KEPT);
+    after = release_way_back_for_data(w->registry, registry_unit(w->registry, DB));
+    assert_null(after);
+}
+
 static void a_return_prepares_no_unit_that_it_unloads(void **state)
 {
     begin_shop();
@@ -768,6 +817,9 @@ int main(void)
         TEST(a_later_return_needs_the_users_word),
         TEST(a_mirror_with_undone_data_is_not_taken),
         TEST(a_return_unloads_what_its_release_has_started),
+        TEST(only_a_release_starts_what_an_aborted_one_has_added),
+        TEST(a_new_replica_gets_no_code_from_before_a_migration),
+        TEST(no_remedy_names_a_return_that_is_refused),
         TEST(a_return_prepares_no_unit_that_it_unloads),
         TEST(a_point_stays_while_an_unchanged_job_has_failed),
         TEST(the_record_names_the_culprit_and_the_release_that_runs),
