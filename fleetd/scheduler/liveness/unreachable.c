@@ -19,7 +19,7 @@ static bool is_given_up(const struct scheduler *scheduler, const struct host *ho
            (machine == NULL || !machine->registered || machine->lost_confirmed);
 }
 
-static bool may_run(const struct scheduler *scheduler, const struct host *host, const char *unit)
+bool scheduler_may_run_unheard(const struct scheduler *scheduler, const struct host *host, const char *unit)
 {
     if (host->state == MACHINE_READY || is_given_up(scheduler, host))
         return false;
@@ -76,7 +76,7 @@ void scheduler_add_unreachable(const struct scheduler *scheduler, const char *un
     HOST_FOREACH (host, &hosts) {
         _cleanup_(freep) char *text = NULL;
 
-        if (!may_run(scheduler, host, unit))
+        if (!scheduler_may_run_unheard(scheduler, host, unit))
             continue;
         text = scheduler_unreachable_text(scheduler, host, unit);
         machine_reasons_add(list, scheduler, host->id, text);

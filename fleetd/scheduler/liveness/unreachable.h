@@ -5,6 +5,8 @@
 
 #include "fleetd/scheduler/state.h"
 
+/* Whether the host is such a machine. The unit may have been destroyed. */
+bool scheduler_may_run_unheard(const struct scheduler *scheduler, const struct host *host, const char *unit);
 /* Adds them to 'list', by id. The unit may have been destroyed. */
 void scheduler_add_unreachable(const struct scheduler *scheduler, const char *unit,
                                struct machine_reasons *list);

@@ -161,7 +161,7 @@ static bool has_homes(struct step *s)
 static bool has_stopped(struct step *s)
 {
     const struct host *host = NULL;
-    const char *unit = point_running_unit(s->scheduler, s->point, &host);
+    _cleanup_(freep) char *unit = point_running_unit(s->scheduler, s->point, &host);
 
     if (unit == NULL)
         return true;

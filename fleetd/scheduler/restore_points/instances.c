@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/liveness/leases.h"
+#include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/urls/responses.h"
 #include "raftstore/registry/replicas.h"
@@ -44,6 +45,28 @@ static bool may_have(const struct scheduler *scheduler, const struct host *host,
     return host_is_unknown(host) || host_may_have(host, unit->name);
 }
 
+/* The registry has forgotten the Needs= of a destroyed unit, so each one counts as a client. The caller owns
+ * the name. */
+static char *find_destroyed(const struct scheduler *scheduler, const struct registry_point *point,
+                            const struct host **ret_host)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    point_add_destroyed(scheduler->registry, point, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const char *name = names.items[i];
+        _cleanup_(host_list_done) struct host_list hosts = scheduler_hosts_of(scheduler, name);
+
+        HOST_FOREACH (host, &hosts) {
+            *ret_host = host;
+            if (host->state == MACHINE_READY ? host_may_have(host, name)
+                                             : scheduler_may_run_unheard(scheduler, host, name))
+                return xstrdup(name);
+        }
+    }
+    return NULL;
+}
+
 /* Also a unit of another application, and a destroyed one. */
 static const char *find_writer(const struct scheduler *scheduler, const struct registry_move *part,
                                const struct host *host)
@@ -60,8 +83,8 @@ static const char *find_writer(const struct scheduler *scheduler, const struct r
     return NULL;
 }
 
-const char *point_running_unit(const struct scheduler *scheduler, const struct registry_point *point,
-                               const struct host **ret_host)
+char *point_running_unit(const struct scheduler *scheduler, const struct registry_point *point,
+                         const struct host **ret_host)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
@@ -73,7 +96,7 @@ const char *point_running_unit(const struct scheduler *scheduler, const struct r
         HOST_FOREACH (host, &hosts) {
             *ret_host = host;
             if (may_have(scheduler, host, unit) || scheduler_has_open_run(scheduler, unit->name))
-                return unit->name;
+                return xstrdup(unit->name);
         }
     }
     for (size_t i = 0; i < point->part_count; i++) {
@@ -85,9 +108,9 @@ const char *point_running_unit(const struct scheduler *scheduler, const struct r
                      ? find_writer(scheduler, part, *ret_host)
                      : NULL;
         if (writer != NULL)
-            return writer;
+            return xstrdup(writer);
     }
-    return NULL;
+    return find_destroyed(scheduler, point, ret_host);
 }
 
 /* ---- before and after it ---- */

@@ -10,9 +10,9 @@ const char *point_running_job(const struct scheduler *scheduler, const struct re
 
 /* A unit that a machine may still have; NULL: there is none. A lost machine counts while its lease may
  * hold. Without a lease, it counts until "confirm-lost" if the unit can reach another one by Needs=.
- * *ret_host is that machine. */
-const char *point_running_unit(const struct scheduler *scheduler, const struct registry_point *point,
-                               const struct host **ret_host);
+ * *ret_host is that machine. The caller owns the name. */
+char *point_running_unit(const struct scheduler *scheduler, const struct registry_point *point,
+                         const struct host **ret_host);
 
 /* Adds the units and templates that serve. */
 void point_add_healthy(const struct scheduler *scheduler, const struct registry_point *point,

@@ -144,6 +144,18 @@ void point_add_instances(const struct registry *registry, uint64_t set, struct s
     }
 }
 
+void point_add_destroyed(const struct registry *registry, const struct registry_point *point,
+                         struct strlist *names)
+{
+    for (const struct destroyed_unit *unit = registry->destroyed; unit != NULL; unit = unit->hh.next) {
+        _cleanup_(freep) char *template = unit_name_template(unit->name);
+
+        if (name_map_get(&point->units, unit->name) != NULL ||
+            (template != NULL && name_map_get(&point->units, template) != NULL))
+            strlist_add(names, unit->name);
+    }
+}
+
 const struct registry_content *point_earlier_content(const struct registry *registry,
                                                      const struct registry_point *point,
                                                      const struct registry_unit *unit)

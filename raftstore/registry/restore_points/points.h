@@ -147,6 +147,9 @@ const struct registry_move *point_part(const struct registry *registry, const st
 const char *point_application_name(const struct registry *registry, uint64_t set);
 /* Adds the units of the application, with replicas and other stored instances, but no templates. */
 void point_add_instances(const struct registry *registry, uint64_t set, struct strlist *names);
+/* Adds its units and their instances that are destroyed, and that a machine may still have. */
+void point_add_destroyed(const struct registry *registry, const struct registry_point *point,
+                         struct strlist *names);
 /* The unit file to which the unit or its instance returns; NULL: it has none. */
 const struct registry_content *point_earlier_content(const struct registry *registry,
                                                      const struct registry_point *point,

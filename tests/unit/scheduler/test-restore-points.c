@@ -594,6 +594,25 @@ static void only_a_release_starts_what_an_aborted_one_has_added(void **state)
     assert_int_equal(point_check_start(w->registry, registry_unit(w->registry, DB), &err), 0);
 }
 
+static void a_stop_waits_for_a_destroyed_unit(void **state)
+{
+    begin_shop();
+    release(EXTRA, PLAIN_AT(1) "MachineID=cccccccc\n", NULL);
+    pass(5000);
+    release(SITE, SITE_AT(2), NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    falls_silent(w, "c");
+    user_returns(false);
+    user_destroys(w, EXTRA);
+    pass(LOST_MS + UPDATE_MS);
+    assert_int_equal(point()->phase, POINT_RETURN_STOPPING);
+    assert_piece(point_doing(w->scheduler, point()), "may still run " EXTRA);
+    is_confirmed_lost(w, "c");
+    reach(POINT_ENDED);
+    assert_int_equal(point()->outcome, POINT_RETURNED);
+}
+
 #define WORKER "worker@.service"
 
 static void a_new_replica_gets_no_code_from_before_a_migration(void **state)
@@ -818,6 +837,7 @@ int main(void)
         TEST(a_mirror_with_undone_data_is_not_taken),
         TEST(a_return_unloads_what_its_release_has_started),
         TEST(only_a_release_starts_what_an_aborted_one_has_added),
+        TEST(a_stop_waits_for_a_destroyed_unit),
         TEST(a_new_replica_gets_no_code_from_before_a_migration),
         TEST(no_remedy_names_a_return_that_is_refused),
         TEST(a_return_prepares_no_unit_that_it_unloads),
