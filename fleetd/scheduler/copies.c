@@ -47,14 +47,15 @@ static uint64_t held_back_generation(const struct host *host, const struct regis
                : copy->generation;
 }
 
-/* Whether the host has what the rollout brings: a rollback finds machines that never had anything else. */
+/* Whether the host has what the rollout brings: a rollback finds machines that never had anything else. A
+ * deferred revision is not the unit's yet, so such a host would get the one that it is held back from. */
 static bool is_up_to_date(const struct host *host, const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);
     const struct scheduler_report *report = host_report(host, unit->name);
 
-    return report != NULL && rollout->restart == 0 && streq(report->hash, rollout->content->hash) &&
-           !awaits_rolling_restart(host, unit);
+    return report != NULL && !rollout->deferred && rollout->restart == 0 &&
+           streq(report->hash, rollout->content->hash) && !awaits_rolling_restart(host, unit);
 }
 
 bool scheduler_holds_back(const struct host *host, const struct registry_unit *unit)

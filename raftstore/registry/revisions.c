@@ -180,9 +180,9 @@ static bool may_lack_values(const struct registry_unit *instance, uint64_t resta
     return false;
 }
 
-uint64_t registry_due_restart(const struct registry *registry, const struct registry_unit *unit)
+uint64_t registry_due_restart_of(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *rollout)
 {
-    const struct registry_revision *rollout = registry_rollout(unit);
     const struct registry_unit *instance;
 
     if (registry->level < FEATURE_LEVEL_DUE_RESTARTS || rollout == NULL || rollout->restart == 0)
@@ -193,6 +193,11 @@ uint64_t registry_due_restart(const struct registry *registry, const struct regi
     return 0;
 }
 
+uint64_t registry_due_restart(const struct registry *registry, const struct registry_unit *unit)
+{
+    return registry_due_restart_of(registry, unit, registry_rollout(unit));
+}
+
 bool registry_is_outdated(const struct registry_revision *revision, const struct registry_unit *instance)
 {
     return instance->content != revision->content ||
@@ -201,11 +206,15 @@ bool registry_is_outdated(const struct registry_revision *revision, const struct
 
 /* ---- changes ---- */
 
-/* If a global unit is rolled out machine by machine: the content that the machines most likely had before. */
-static const struct registry_content *presumed_content(const struct registry_unit *unit)
+/* If a global unit is rolled out machine by machine: the content that the machines most likely had before. A
+ * deferred revision changes no machine, so the copies that an earlier rollout has held back stay so. */
+static const struct registry_content *presumed_content(const struct registry *registry,
+                                                       const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = unit->requirements->global ? registry_rollout(unit) : NULL;
 
+    if (rollout != NULL && rollout->deferred && registry->level >= FEATURE_LEVEL_POINTS)
+        return registry_is_held_back(unit, "") ? unit->content : NULL;
     if (rollout == NULL || rollout->at_once || rollout->state == ROLLOUT_DONE)
         return NULL;
     if (rollout->back)
@@ -217,7 +226,7 @@ static const struct registry_content *presumed_content(const struct registry_uni
 
 void registry_update_copies(struct registry *registry, struct registry_unit *unit)
 {
-    registry_copies_update(registry, unit, presumed_content(unit));
+    registry_copies_update(registry, unit, presumed_content(registry, unit));
 }
 
 /* Nearly every unit has a revision, and its texts are short or empty. So they share one allocation. */
@@ -502,7 +511,8 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
         note_revision(registry, EVENT_CHANGED, unit, revision.message);
     if (revision.state == ROLLOUT_RUNNING)
         note_revision(registry, EVENT_ROLLOUT_STARTED, unit, revision.message);
-    registry_copies_hold_back(registry, unit);
+    if (!revision.deferred || registry_is_held_back(unit, ""))
+        registry_copies_hold_back(registry, unit);
     forget_oldest(registry, unit);
     strlist_add(&registry->changes.units, unit->name);
 }

@@ -166,6 +166,9 @@ const struct registry_revision *registry_revision_with(const struct registry *re
 /* The 'restart' that the unit's next revision takes over, because instances may still lack the new value of a
  * credential; 0: none. */
 uint64_t registry_due_restart(const struct registry *registry, const struct registry_unit *unit);
+/* The same for an earlier rollout, which a deferred revision has replaced. 'rollout' may be NULL. */
+uint64_t registry_due_restart_of(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *rollout);
 
 /* Whether the rollout still has to update the instance. */
 bool registry_is_outdated(const struct registry_revision *revision, const struct registry_unit *instance);

@@ -375,6 +375,9 @@ static void defer_content(struct registry *registry, const Fleet__UnitChange *ch
 
         begin_revision(registry, unit, &revision, !has_run || change->was_healthy);
         registry_releases_note_revision(registry, unit, false);
+        /* Machines must not get an older generation than the one that they were told. */
+        if (registry->level >= FEATURE_LEVEL_POINTS && registry_is_held_back(unit, ""))
+            registry_unit_touch(registry, unit);
     }
     rest.has_text = rest.roll = false;
     rest.restart = rest.restart && !awaits_point;
@@ -482,10 +485,11 @@ static bool has_history(const struct registry *registry, const Fleet__UnitChange
  * command skips a version for it, because no machine may have started its copy for that generation yet. */
 static bool restarts_held_back(const struct registry *registry, const Fleet__UnitChange *change)
 {
-    const struct registry_unit *unit =
-        change->restart && !change->roll ? registry_unit(registry, change->name) : NULL;
+    const struct registry_unit *unit = change->restart ? registry_unit(registry, change->name) : NULL;
 
-    return registry->level >= FEATURE_LEVEL_EXACT_RESTARTS && unit != NULL && registry_is_held_back(unit, "");
+    if (registry->level < FEATURE_LEVEL_EXACT_RESTARTS || unit == NULL || !registry_is_held_back(unit, ""))
+        return false;
+    return !change->roll || (!change->has_text && registry_is_deferred(unit)); /* No rollout takes it over. */
 }
 
 /* Keeps what outlives the unit. */

@@ -189,6 +189,8 @@ static bool has_other_instance(const struct registry *registry, const struct reg
 {
     const struct registry_unit *instance;
 
+    if (registry_is_held_back(unit, ""))
+        return true;
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
         if (instance->content != content)
             return true;
@@ -200,15 +202,8 @@ static uint64_t interrupted_restart(const struct registry *registry, const struc
                                     const struct registry_unit *unit)
 {
     const struct point_unit *entry = name_map_get(&point->units, unit->name);
-    const struct registry_revision *before = registry_revision(unit, entry->revision);
-    const struct registry_unit *instance;
 
-    for (size_t i = 0; before != NULL && (instance = registry_rollout_instance(registry, unit, i)) != NULL;
-         i++)
-        if (instance->desired == UNIT_STATE_LAUNCHED && instance->restart < before->restart &&
-            instance->requirements->credentials.count > 0)
-            return before->restart;
-    return 0;
+    return registry_due_restart_of(registry, unit, registry_revision(unit, entry->revision));
 }
 
 /* Units that have kept running need a rollout only if an earlier one had left them with several revisions, or

@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "fleetd/scheduler/scheduler.h"
+#include "raftstore/registry/restore_points/points.h"
 #include "tests/sim/sim-pages.h"
 #include "tests/unit/support/incident.h"
 #include "units/health/url_response.h"
@@ -64,6 +65,78 @@ static void a_credential_during_a_preparation_restarts_nothing_in_place(unsigned
     pass(2 * REST_MS);
     assert_int_equal(watched.least_active, 1);
     assert_int_equal(watched.starts, 1);
+}
+
+static void apply_as_application(const char *unit, const char *text)
+{
+    json_t *change = unit_to_apply(unit, text, "launched");
+
+    json_object_set_new(change, "folder", json_integer(0));
+    request("POST", "units",
+            json_pack("{s:[o], s:[s], s:[s]}", "units", change, "folders", "/shop", "origins", "a"));
+}
+
+static unsigned count_processes_with(const char *prefix, const char *value)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < 4; i++)
+        for (const struct sim_unit *unit = sim_systemd_units(HOST(i)); unit != NULL; unit = unit->next)
+            count += unit->running && str_has_prefix(unit->name, prefix) && unit->credentials.count == 1 &&
+                     strstr(unit->credentials.items[0], value) != NULL;
+    return count;
+}
+
+#define KEYED(n)   SERVICE(n) "ImportCredential=key\n[X-Fleet]\nUpdateWatchSec=10\nRollbackWithState=yes\n"
+#define GLOBAL     "Global=true\n"
+#define UNPREPARED "ExecPrepare=" SIM_FALSE "\n"
+
+/* The restart has reached one of four copies when the update is stored. */
+static void a_rolling_restart_goes_on_after_an_aborted_update(unsigned variant)
+{
+    static const char *const kinds[][3] = {
+        {"web.service", KEYED(1) GLOBAL, KEYED(2) GLOBAL UNPREPARED},
+        {"web@.service", KEYED(1) "Replicas=4\n", KEYED(2) "Replicas=4\n" UNPREPARED},
+    };
+    const char *const *kind = kinds[variant % 2];
+
+    set_credential("key", "old");
+    apply_as_application(kind[0], kind[1]);
+    pass(2 * REST_MS);
+    watch_units("web");
+    set_credential("key", "new");
+    pass(5000);
+    assert_int_equal(count_processes_with("web", "new"), 1);
+    apply_as_application(kind[0], kind[2]);
+    pass(3 * REST_MS);
+    assert_int_equal(registry_points(sim_truth())->outcome, POINT_ABORTED);
+    assert_int_equal(count_processes_with("web", "new"), 4);
+    assert_int_equal(watched.least_active, 3);
+}
+
+static bool point_is_before_stop(void)
+{
+    return registry_points(sim_truth())->phase < POINT_STOPPING;
+}
+
+/* The second variant applies the file that three machines still have. */
+static void an_update_in_one_stop_spreads_no_failed_revision(unsigned variant)
+{
+    set_credential("key", "old");
+    apply_as_application(X, KEYED(1) GLOBAL);
+    pass(2 * REST_MS);
+    apply(X, "[Service]\nExecStart=" SIM_FALSE "\n" X_FLEET GLOBAL);
+    pass(REST_MS);
+    watch_units(X);
+    assert_int_equal(watched.least_active, 3);
+    apply_as_application(X, variant == 0 ? KEYED(2) GLOBAL UNPREPARED : KEYED(1) GLOBAL);
+    for (unsigned ms = 0; ms < REST_MS && point_is_before_stop(); ms++)
+        pass(1);
+    assert_int_equal(watched.least_active, 3);
+    pass(3 * REST_MS);
+    assert_int_equal(registry_points(sim_truth())->outcome, variant == 0 ? POINT_ABORTED : POINT_DONE);
+    assert_int_equal(watched.least_active, variant == 0 ? 3 : 0);
+    assert_int_equal(count_processes_with(X, "old"), 4);
 }
 
 static void apply_with_web(const char *unit, const char *text, const char *web_text)
@@ -291,6 +364,8 @@ int main(void)
         INCIDENT(a_failed_restart_spares_the_old_copy, 2),
         INCIDENT(a_failed_revision_with_an_inherited_restart_spares_the_old_copy, 2),
         INCIDENT(a_credential_during_a_preparation_restarts_nothing_in_place, 4),
+        INCIDENT(a_rolling_restart_goes_on_after_an_aborted_update, 4),
+        INCIDENT(an_update_in_one_stop_spreads_no_failed_revision, 2),
         INCIDENT(replicas_that_leave_their_peer_are_updated_in_turn, 2),
         INCIDENT(the_pair_with_a_failed_replica_is_updated_first, 3),
         INCIDENT(a_unit_that_was_global_waits_for_its_other_copies, 2),
