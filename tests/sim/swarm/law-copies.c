@@ -451,8 +451,10 @@ static bool runs_anywhere(const struct instance *instance)
 static bool is_replaced_in_vain(const struct instance *instance)
 {
     const struct registry_unit *unit = registry_unit(sim_truth(), instance->name);
-    const struct sim_host *target = unit != NULL ? sim_host_by_id(unit->target) : NULL;
+    const struct sim_host *target = NULL;
 
+    if (unit != NULL)
+        target = unit->requirements->global ? instance->copy_host : sim_host_by_id(unit->target);
     return target != NULL && !streq(unit->content->hash, instance->hash) &&
            !swarm_was_rolled(instance->app, instance->hash, instance->generation) &&
            sim_cannot_prepare(unit->requirements, target);
