@@ -32,6 +32,7 @@ struct instance {
     uint64_t generation, began_ms;
     uint64_t fault_ms; /* When a fault has last ended a copy. */
     uint64_t died_ms;  /* When a copy has last died, or was stopped on its host. It is not started again. */
+    uint64_t restart_version; /* The last version in which a user has restarted all copies at once. */
     uint64_t cramped_version; /* The last version in which a rollout may have had no other machine for it. */
     struct instance *next;
 };
@@ -256,6 +257,29 @@ void swarm_copies_committed(void)
             note_roll(unit, registry_rollout(unit));
 }
 
+/* The registry shows whether the command was refused. It may record the version before its own. */
+static void note_restart(const Fleet__UnitChange *change)
+{
+    struct instance *instance;
+
+    LL_FOREACH (instances, instance) {
+        const struct registry_unit *unit = registry_unit(sim_truth(), instance->name);
+
+        if (unit != NULL && unit->restart + 1 >= sim_truth_version() &&
+            (streq(change->name, instance->name) || streq(change->name, instance->app->name)))
+            instance->restart_version = unit->restart;
+    }
+}
+
+void swarm_copies_applied(const Fleet__Command *command)
+{
+    if (command->body_case != FLEET__COMMAND__BODY_CHANGE_UNITS)
+        return;
+    for (size_t i = 0; i < command->change_units->n_changes; i++)
+        if (command->change_units->changes[i]->restart && !command->change_units->changes[i]->roll)
+            note_restart(command->change_units->changes[i]);
+}
+
 static bool replaces_copy(const struct roll *roll, const struct app *app, const char *hash,
                           uint64_t generation)
 {
@@ -365,6 +389,12 @@ static bool is_lost(const struct instance *instance)
             !swarm_is_quiet_since(sim.now_ms));
 }
 
+/* A kept copy gets a user's restart only when the instance falls back to it, which may be rounds later. */
+static bool is_restarted_late(const struct instance *instance)
+{
+    return instance->restart_version > instance->generation;
+}
+
 /* ---- the law ---- */
 
 static unsigned budget_of(const struct instance *instance, const struct registry_unit *template)
@@ -434,7 +464,7 @@ void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *un
         instance->is_owed = false;
     else if (has_moved_in_one_piece(instance))
         check_budget(instance);
-    else if (!is_lost(instance))
+    else if (!is_lost(instance) && !is_restarted_late(instance))
         sim_fail("law 21: %s stops the only copy of %s, which is healthy", host->name, unit->name);
 }
 

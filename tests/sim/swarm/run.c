@@ -777,6 +777,7 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
                                                  .began = on_began,
                                                  .succeeded = on_succeeded,
                                                  .committed = on_committed,
+                                                 .applied = swarm_copies_applied,
                                                  .reboots = swarm_reboots_ordered};
     static const char *const roles[] = {"db", "web", "web", NULL, "db"};
     jmp_buf fails;

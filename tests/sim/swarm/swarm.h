@@ -202,6 +202,7 @@ void swarm_copies_end(void);
 void swarm_copies_look(void);
 void swarm_copies_changed(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);
 void swarm_copies_committed(void);
+void swarm_copies_applied(const Fleet__Command *command);
 void swarm_copies_at_rest(void);
 /* Whether a rollout has run since that generation that restarts the app, or brings another content. */
 bool swarm_was_rolled(const struct app *app, const char *hash, uint64_t generation);
