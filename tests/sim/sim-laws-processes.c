@@ -320,6 +320,22 @@ static bool ends_process(const struct version *version, const struct sim_host *h
            brings_new_value(version, unit);
 }
 
+/* Whether a version has taken the process's lease, and a later one wants it again. fleetd has removed the
+ * drop-in in between, and cannot know whether systemd has reloaded meanwhile. */
+static bool has_regained_lease(const struct history *history, const struct sim_unit *unit)
+{
+    bool was_taken = false;
+
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->versions[i].version <= unit->since_generation)
+            continue;
+        if (was_taken && history->versions[i].stops)
+            return true;
+        was_taken = !history->versions[i].stops;
+    }
+    return false;
+}
+
 /* The rolling restart of a global unit restarts it on each machine, also on one that has booted since. */
 static bool is_reached_by_restart(const struct sim_host *host, const struct sim_unit *process)
 {
@@ -348,6 +364,8 @@ void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart
         return;
     if (!unit->running || unit->state == SIM_DEACTIVATING || repeats ||
         !is_of_its_generation(history, unit) || is_reached_by_restart(host, unit))
+        return;
+    if (restart && has_regained_lease(history, unit))
         return;
     for (size_t i = 0; i < history->count; i++)
         if (history->versions[i].version > unit->since_generation &&

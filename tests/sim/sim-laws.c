@@ -21,7 +21,8 @@
  *     the generation for which the process was started, the history has a version that does not want the
  *     unit there, wants another content, wants a restart, wants a lease that the process does not have, or
  *     has removed the host. Contents that differ only in [X-Fleet] are the same. (One exception: a fleetd
- *     that was killed before systemd had answered requests a restart once more.)
+ *     that was killed before systemd had answered requests a restart once more.) A lease that one version
+ *     has taken and a later one wants again is one that the process does not have.
  *  6. A placed unit is moved only off a host that this term's leader has declared lost, that was removed,
  *     that is being drained or shut down, or that the unit's text does not allow any more; off a host
  *     where the unit has failed, if it has a failure limit or has not been healthy since its move; or, with
