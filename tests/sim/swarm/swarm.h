@@ -117,7 +117,7 @@ void swarm_disturb(const char *machine_id, const char *other_id);
 const char *swarm_revision_of(const struct sim_unit *process);
 const struct requirements *swarm_rules_of(const struct sim_unit *process);
 /* A digest of all unit files and processes, and of what the registry says about units. What timers start is
- * left out. *ret_busy: a unit is starting or stopping. */
+ * left out, unless it is being stopped. *ret_busy: a unit is starting or stopping. */
 uint64_t swarm_digest(bool *ret_busy);
 /* Whether the host was declared lost, or was removed, at that time or later. */
 bool swarm_was_given_up(const struct sim_host *host, uint64_t since_ms, uint64_t since_version);

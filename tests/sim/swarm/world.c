@@ -46,7 +46,7 @@ uint64_t swarm_digest(bool *ret_busy)
         for (const struct sim_unit *unit = sim_systemd_units(&sim.hosts[i]); unit != NULL;
              unit = unit->next) {
             digest = mix(mix(digest, unit->stamp), (uint8_t)unit->hash[0] << 8 | (uint8_t)unit->hash[1]);
-            if (unit->triggered_for_wall_ms != 0)
+            if (unit->triggered_for_wall_ms != 0 && unit->job != SIM_JOB_STOP)
                 continue;
             digest = mix(mix(digest, unit->state), unit->run);
             *ret_busy = *ret_busy || unit->job != SIM_JOB_NONE;
