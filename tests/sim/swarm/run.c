@@ -515,22 +515,27 @@ static void on_step(void *data, bool lost)
 
 /* ---- time ---- */
 
+static void note_changes(void)
+{
+    bool is_busy;
+    const uint64_t digest = swarm_digest(&is_busy) + sim_leader_term();
+
+    if (digest != run.digest || is_busy || sim_leader() == NULL)
+        run.changed_ms = sim.now_ms;
+    run.digest = digest;
+}
+
 void swarm_run_for(uint64_t ms)
 {
     for (const uint64_t until_ms = sim.now_ms + ms; sim.now_ms < until_ms;) {
-        bool is_busy;
-        uint64_t digest;
-
         sim_run_until(sim.now_ms + STEP_MS < until_ms ? sim.now_ms + STEP_MS : until_ms);
         swarm_copies_look();
-        digest = swarm_digest(&is_busy) + sim_leader_term();
-        if (digest != run.digest || is_busy || sim_leader() == NULL)
-            run.changed_ms = sim.now_ms;
-        run.digest = digest;
-        if (sim.now_ms - run.changed_ms >= STEADY_MS && digest != run.checked_digest &&
+        note_changes();
+        if (sim.now_ms - run.changed_ms >= STEADY_MS && run.digest != run.checked_digest &&
             swarm_is_quiet_since(sim.now_ms) && sim.now_ms - sim_leader()->leads_since_ms > SIM_TTL_MS) {
-            run.checked_digest = digest;
+            run.checked_digest = run.digest;
             swarm_check_revisions();
+            note_changes(); /* Its requests take time. */
         }
     }
 }
