@@ -56,7 +56,7 @@ const struct registry_unit *mirror_owner(const struct registry *registry, const 
 
         if (unit == NULL || unit->requirements->mirror.interval_ms == 0)
             continue;
-        if (home == NULL || home->rival_id[0] == '\0')
+        if (home == NULL || (home->rival_id[0] == '\0' && registry_is_sticky(registry, unit->requirements)))
             return unit;
         first = first ?: unit;
     }

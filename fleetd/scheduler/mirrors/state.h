@@ -110,8 +110,8 @@ struct mirror_run *mirror_run_get(struct scheduler *scheduler, const struct regi
 /* The home's shutdown has reached its next stage, so its mirrors are reviewed at once. */
 void mirrors_hurry(struct scheduler *scheduler, const char *home_id);
 
-/* The first unit of the group that asks for a mirror; NULL: none does. A unit with a disputed home comes
- * last, because it gets no rounds, and the others may have parted from it. */
+/* The first unit of the group that asks for a mirror; NULL: none does. A unit comes last if its home is
+ * disputed, or if it is no longer sticky: it gets no rounds, and the others may have parted from it. */
 const struct registry_unit *mirror_owner(const struct registry *registry, const struct registry_move *mirror);
 /* The move that keeps the mirror from its rounds; NULL: none does. */
 const struct registry_move *mirror_busy_move(const struct registry *registry,

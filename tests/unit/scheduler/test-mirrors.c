@@ -744,6 +744,26 @@ static void test_a_renamed_unit_continues_the_mirror_of_its_group(void **state)
     assert_int_equal(registry_mirror_of(w->registry, "new.service")->id, first);
 }
 
+static void test_a_unit_that_is_no_longer_sticky_stops_no_rounds_of_its_group(void **state)
+{
+    unsigned before;
+
+    begin(MANUAL);
+    cluster_sets(w, "sticky_state", "yes");
+    user_applies(w, "files.service", DATA("files") EVERY_10S WITH_DB);
+    pass(40000);
+    user_applies(w, DB, PLAIN "StateDirectory=db\n[X-Fleet]\n" EVERY_10S);
+    pass(40000);
+    assert_string_equal(mirror()->group.units.items[0], DB);
+    cluster_sets(w, "sticky_state", "no");
+    pass(40000);
+    before = rounds();
+    pass(40000);
+    assert_true(rounds() > before);
+    assert_true(
+        mirror_works(mirror_run_find(w->scheduler, registry_mirror_of(w->registry, "files.service"))));
+}
+
 static void test_a_machine_that_has_failed_a_check_is_the_last_choice(void **state)
 {
     begin(MANUAL);
@@ -1070,6 +1090,7 @@ int main(void)
         TEST(test_a_replaced_mirror_is_not_deleted_with_its_successor),
         TEST(test_a_replaced_mirror_without_a_successor_is_kept),
         TEST(test_a_renamed_unit_continues_the_mirror_of_its_group),
+        TEST(test_a_unit_that_is_no_longer_sticky_stops_no_rounds_of_its_group),
         TEST(test_a_machine_that_has_failed_a_check_is_the_last_choice),
         TEST(test_a_mirror_leaves_a_machine_that_lacks_a_global_peer),
         TEST(test_a_new_leader_keeps_the_problem_of_a_mirror),
