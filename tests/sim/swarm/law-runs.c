@@ -13,11 +13,16 @@
 #include "base/alloc.h"
 #include "tests/sim/swarm/swarm.h"
 
+struct run_origin {
+    const struct sim_host *host;
+    uint64_t began_ms;
+};
+
 /* The last successful run of a unit. */
 struct success {
     char unit[32], hash[UNIT_HASH_SIZE];
-    const struct sim_host *host;
-    uint64_t began_ms, ms, version;
+    struct run_origin last, planned; /* Of that run, and of the one for 'planned_wall_ms'. */
+    uint64_t ms, version;
     uint64_t generation;      /* For which fleetd has started it. */
     uint64_t planned_wall_ms; /* The newest planned time whose run has succeeded; 0: there is none. */
     uint64_t begun_wall_ms;   /* The newest planned time whose run has begun. */
@@ -68,8 +73,9 @@ void swarm_runs_succeeded(const struct sim_host *host, const struct sim_unit *un
     if (unit->triggered_for_wall_ms != 0 && unit->triggered_for_wall_ms < success->planned_wall_ms)
         return; /* Another host has run a later planned time. */
     memcpy(success->hash, swarm_revision_of(unit), sizeof success->hash);
-    success->host = host;
-    success->began_ms = unit->began_ms;
+    success->last = (struct run_origin){host, unit->began_ms};
+    if (unit->triggered_for_wall_ms != 0)
+        success->planned = success->last;
     success->ms = sim.now_ms;
     success->version = sim_truth_version();
     success->generation = unit->since_generation;
@@ -99,13 +105,14 @@ void swarm_runs_restored(void)
 }
 
 /* Whether the cluster may not have heard of the success in time: it has given up one of the two hosts. */
-static bool may_be_unknown(const struct success *success, const struct sim_host *host)
+static bool may_be_unknown(const struct success *success, const struct run_origin *run,
+                           const struct sim_host *host)
 {
-    const uint64_t since_ms = success->began_ms > SIM_TTL_MS ? success->began_ms - SIM_TTL_MS : 0;
+    const uint64_t since_ms = run->began_ms > SIM_TTL_MS ? run->began_ms - SIM_TTL_MS : 0;
 
     return success->may_be_forgotten ||
            (!swarm_is_quiet_since(since_ms) &&
-            (swarm_was_given_up(success->host, 0, 0) || swarm_was_given_up(host, 0, 0)));
+            (swarm_was_given_up(run->host, 0, 0) || swarm_was_given_up(host, 0, 0)));
 }
 
 static void check_planned(const struct sim_host *host, const struct sim_unit *unit, struct success *success)
@@ -114,9 +121,9 @@ static void check_planned(const struct sim_host *host, const struct sim_unit *un
 
     if (planned_ms > success->begun_wall_ms)
         success->begun_wall_ms = planned_ms;
-    if (planned_ms <= success->planned_wall_ms && !may_be_unknown(success, host))
+    if (planned_ms <= success->planned_wall_ms && !may_be_unknown(success, &success->planned, host))
         sim_fail("law 22: %s runs %s for a planned time that has run on %s", host->name, unit->name,
-                 success->host->name);
+                 success->planned.host->name);
 }
 
 static void check_needed_jobs(const struct sim_host *host, const struct sim_unit *unit)
@@ -153,12 +160,13 @@ void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit)
         return;
     }
     if (success == NULL || success->ms == 0 || !swarm_rules_of(unit)->job.run_once || success->is_spent ||
-        app->expires || swarm_is_taken(app, success->generation) || may_be_unknown(success, host) ||
+        app->expires || swarm_is_taken(app, success->generation) ||
+        may_be_unknown(success, &success->last, host) ||
         !sim_same_content(success->hash, unit->running_hash) ||
         swarm_was_rolled(app, success->hash, success->generation))
         return;
     /* The leader repeats a run of a timer that was interrupted. */
     if (success->begun_wall_ms <= success->planned_wall_ms && !has_interrupted_run(success))
         sim_fail("law 22: %s runs %s again, which has succeeded on %s", host->name, unit->name,
-                 success->host->name);
+                 success->last.host->name);
 }
