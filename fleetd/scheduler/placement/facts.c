@@ -195,6 +195,13 @@ static void add_copies_of(const struct scheduler *scheduler, const struct regist
     }
 }
 
+/* Whether the first of these copies may run for long. Without a handover, it awaits a preparation. */
+static bool keeps_first_copy(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return !unit->requirements->global &&
+           (!registry_in_handover(unit) || scheduler_is_handed_over(scheduler, unit));
+}
+
 /* The machine of the old copy, if the unit would stop that copy by going there. */
 static const char *last_resort(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -322,8 +329,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
         .last_resort = last_resort(scheduler, unit),
         .copies = own(to, copies.items),
         .copy_count = copies.count,
-        .keeps_copy =
-            copies.count > 0 && !unit->requirements->global && scheduler_is_handed_over(scheduler, unit),
+        .keeps_copy = copies.count > 0 && keeps_first_copy(scheduler, unit),
         .home = home_of(scheduler, unit, has_ended),
         .lost_machine = lost_machine(scheduler->registry, unit),
         .target = planned_target(scheduler, unit),

@@ -2,6 +2,8 @@
 /* Incidents in which an update could stop too many copies, start one too many, or be misjudged. */
 #include <config.h>
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/restore_points/points.h"
 #include "tests/sim/sim-pages.h"
@@ -137,6 +139,29 @@ static void an_update_in_one_stop_spreads_no_failed_revision(unsigned variant)
     assert_int_equal(registry_points(sim_truth())->outcome, variant == 0 ? POINT_ABORTED : POINT_DONE);
     assert_int_equal(watched.least_active, variant == 0 ? 3 : 0);
     assert_int_equal(count_processes_with(X, "old"), 4);
+}
+
+#define PICKY SERVICE(1) X_FLEET "OnDisconnect=stop\nExecPrepare=" SIM_FALSE "-0\n"
+
+/* Only h01 and h02 can prepare the three replicas. A short job drives the one on h01 away, so its old copy
+ * runs on. Another replica would wait for ever there. */
+static void a_copy_that_awaits_a_preparation_keeps_its_place(unsigned variant)
+{
+    static const char *const replicas[] = {"web@1.service", "web@2.service", "web@3.service"};
+    _cleanup_(freep) char *path = xasprintf("/%s/metadata/pick", HOST(1)->machine_id);
+
+    request("PATCH", "machines", json_pack("[{s:s, s:s, s:s}]", "op", "add", "path", path, "value", "yes"));
+    apply("web@.service",
+          variant % 2 == 0 ? PICKY "Replicas=3\nMaxPer=machine=1\n" : PICKY "Replicas=3\nConflicts=web@*\n");
+    pass(5000);
+    watch_units("web@");
+    apply(X, "[Service]\nType=oneshot\nExecStart=" SIM_FALSE "\n[X-Fleet]\nRunOnce=yes\nReplaces=web@*\n"
+             "MachineMetadata=pick=yes\n");
+    pass(2 * REST_MS);
+    assert_int_equal(watched.least_active, 2);
+    for (size_t i = 0; i < ARRAY_SIZE(replicas); i++)
+        assert_int_equal(streq(registry_unit(sim_truth(), replicas[i])->target, HOST(1)->machine_id),
+                         process_on(1, replicas[i]) != NULL);
 }
 
 static void apply_with_web(const char *unit, const char *text, const char *web_text)
@@ -366,6 +391,7 @@ int main(void)
         INCIDENT(a_credential_during_a_preparation_restarts_nothing_in_place, 4),
         INCIDENT(a_rolling_restart_goes_on_after_an_aborted_update, 4),
         INCIDENT(an_update_in_one_stop_spreads_no_failed_revision, 2),
+        INCIDENT(a_copy_that_awaits_a_preparation_keeps_its_place, 4),
         INCIDENT(replicas_that_leave_their_peer_are_updated_in_turn, 2),
         INCIDENT(the_pair_with_a_failed_replica_is_updated_first, 3),
         INCIDENT(a_unit_that_was_global_waits_for_its_other_copies, 2),
