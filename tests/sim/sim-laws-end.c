@@ -162,6 +162,20 @@ static bool has_open_machine(const struct registry_unit *unit)
     return false;
 }
 
+/* A held back copy of a global unit has the Conflicts= of its own revision. */
+static bool meets_held_back_rival(const struct registry_unit *unit)
+{
+    const struct registry_unit *other;
+
+    REGISTRY_FOREACH (other, laws.truth, INDEX_GLOBAL, "")
+        for (const struct registry_copy *copy = registry_first_copy(other); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (copy->role == COPY_HELD_BACK && sim_conflict(unit->name, unit->requirements, other->name,
+                                                             sim_rules(copy->content->hash, other->name)))
+                return true;
+    return false;
+}
+
 /* Whether the unit fits on some machine for certain. */
 static bool has_a_place(const struct registry_unit *unit)
 {
@@ -169,7 +183,7 @@ static bool has_a_place(const struct registry_unit *unit)
 
     return !rules->global && rules->restrictions == NULL && rules->reservation.memory_option == NULL &&
            rules->timer_starts == NULL && !rules->service.announces && !sim_has_conflict(unit, NULL) &&
-           !sim_is_replaced(unit, NULL) && has_open_machine(unit);
+           !meets_held_back_rival(unit) && !sim_is_replaced(unit, NULL) && has_open_machine(unit);
 }
 
 /* Whether the unit, or one that is co-located with it, may wait without an end: for a service or a job that
