@@ -58,6 +58,33 @@ static void note_start(const struct scheduler *scheduler, struct mirror_run *run
     migration->start = start;
 }
 
+/* Whether a first start has ended since the copy was made, and seems to be open again, as on another machine.
+ * The tag is then the same as before that start. */
+static bool lacks_repeated_start(const struct mirror_run *run, const struct name_map *starts)
+{
+    NAME_MAP_FOREACH (const struct start, start, starts) {
+        const struct migration *migration = name_map_get(&run->migrations, name_map_name(start));
+
+        if (start->state != START_OVER && migration != NULL && migration->start == START_OVER &&
+            !has_ended_before(migration, &run->copy))
+            return true;
+    }
+    return false;
+}
+
+/* Whether the copy was made in the present state of all first starts. */
+static bool is_of_present(const struct scheduler *scheduler, const struct registry_move *mirror,
+                          const struct mirror_run *run)
+{
+    struct name_map starts = {0};
+    const bool is_present = run->copy.tag != 0 &&
+                            run->copy.tag == mirror_tag_now(scheduler, mirror, &starts) &&
+                            !lacks_repeated_start(run, &starts);
+
+    name_map_done(&starts, NULL);
+    return is_present;
+}
+
 void migrations_observe(const struct scheduler *scheduler, const struct registry_move *mirror,
                         struct mirror_run *run)
 {
@@ -92,7 +119,7 @@ void migrations_observe(const struct scheduler *scheduler, const struct registry
     NAME_MAP_FOREACH (const struct start, start, &starts)
         note_start(scheduler, run, name_map_name(start), start);
     run->first_tag = run->first_tag ?: needed;
-    is_present = run->tag != 0 && run->copy.tag == run->tag;
+    is_present = run->tag != 0 && run->copy.tag == run->tag && !lacks_repeated_start(run, &starts);
     if (is_present || (!run->was_described && run->first_tag == needed && run->tag != 0))
         run->open_tag = run->tag;
     NAME_MAP_FOREACH (struct migration, migration, &run->migrations)
@@ -143,7 +170,7 @@ enum migration_risk migrations_judge(const struct scheduler *scheduler, const st
 
     if (copy->tag == mirror_tag_needed(scheduler->registry, mirror))
         return MIGRATION_NONE;
-    if (copy->tag != 0 && copy->tag == mirror_tag_now(scheduler, mirror, NULL))
+    if (is_of_present(scheduler, mirror, run))
         return MIGRATION_LATE;
     if (silent_ms == UINT64_MAX || run->first_tag == 0 ||
         (!has_first_tag && !has_open_tag && copy->moment_ms < (int64_t)run->since_ms))

@@ -88,6 +88,24 @@ static void test_a_paused_rollout_blocks_nothing(void **state)
     in_both_roles(paused_rollout);
 }
 
+/* The copy is from before the first start. A second start in the same rollout brings that copy's tag back. */
+static void test_a_repeated_start_hides_no_migration(void **state)
+{
+    begin_with_site(AUTOMATIC);
+    lab.is_slow_to_start = true;
+    user_applies(w, SITE, ON_C "UpdateWatchSec=1h\n" UPDATE);
+    pass(12000);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    lab.is_slow_to_start = false;
+    pass(2000);
+    lab.is_slow_to_start = true;
+    user_restarts(w, SITE);
+    pass(2000);
+    home_dies(false);
+    pass(LOST_MS);
+    assert_waits("may lack a migration");
+}
+
 static void leading_home_dies_with_a_slow_mirror(void)
 {
     host("b")->delay_ms[MOVE_TASK_LOOK] = 1000;
@@ -1022,6 +1040,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_paused_rollout_blocks_nothing),
+        TEST(test_a_repeated_start_hides_no_migration),
         TEST(test_a_paused_rollout_may_end_before_a_new_leader_knows_the_copy),
         TEST(test_a_release_replaces_a_watched_revision_on_the_lost_home),
         TEST(test_a_start_that_has_ended_before_the_election_blocks),
