@@ -182,8 +182,9 @@ static void tend_previous(struct local_unit *unit, const Fleet__ShareUnit *wante
         /* A timer has started the present run, so there is no start to continue. */
         if (!unit->record.launched && unit->record.asked <= unit->record.generation)
             return;
-        /* The last fleetd has written the new revision. Its restart belongs to the new generation. */
-        if (unit->record.restart && revision_has_hash(unit->written, wanted->hash))
+        /* The last fleetd has written a newer revision, even if the leader wants yet another one. Its restart
+         * belongs to a new generation: that of the running process has had its own. */
+        if (unit->record.restart)
             return;
         present.generation = unit->record.asked;
         present.token = unit->dropin.token;

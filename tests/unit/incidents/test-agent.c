@@ -193,6 +193,25 @@ static void a_timer_waits_for_the_link_of_its_service(unsigned variant)
     assert_int_equal(sim_systemd_unit(HOST(3), "x.timer")->state, SIM_ACTIVE);
 }
 
+/* fleetd stops between the writing of a revision and its restart. The next one finds a third revision, which
+ * needs a preparation, but no restart after the second. */
+static void a_further_revision_hides_no_due_restart(unsigned variant)
+{
+    apply_with_file(X, SERVICE(1) LEASED);
+    pass(REST_MS);
+    restart(X, true);
+    pass(REST_MS);
+    apply_at_once(X, SERVICE(2) LEASED);
+    pass(UINT64_C(2) * variant);
+    sim_fleetd_stop(HOST(3));
+    pass(100);
+    apply_at_once(X, SERVICE(2) LEASED "ExecPrepare=" SIM_SLOW "\n");
+    sim_fleetd_start(HOST(3));
+    pass(2 * REST_MS);
+    assert_non_null(process_on(3, X));
+    assert_non_null(strstr(sim_content_text(process_on(3, X)->running_hash), "/bin/work 2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +226,7 @@ int main(void)
         INCIDENT(a_moved_timer_repeats_no_unreported_run, 2),
         INCIDENT(a_unit_that_leaves_takes_its_queued_start_along, 4),
         INCIDENT(a_timer_waits_for_the_link_of_its_service, 2),
+        INCIDENT(a_further_revision_hides_no_due_restart, 12),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
