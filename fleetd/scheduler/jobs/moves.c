@@ -45,11 +45,25 @@ static bool runs_back_to_back(const struct scheduler *scheduler, const struct re
            present->begin_wall_ms < last->end_wall_ms + BACK_TO_BACK_MS;
 }
 
+/* Whether the job has failed, and its machine is yet to report the run. That takes further calls to systemd.
+ */
+static bool owes_failed_run(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+
+    return scheduler_is_job(unit) && unit->desired == UNIT_STATE_LAUNCHED &&
+           copy_was_started_for(report, unit->generation) && copy_phase(report) == PHASE_FAILED &&
+           scheduler_run_of_try(unit) == NULL;
+}
+
 bool scheduler_keeps_job(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return scheduler_has_open_run(scheduler, unit->name) ||
-           (scheduler_is_at_work(scheduler, unit) && !is_time_over(scheduler, unit) &&
-            !runs_back_to_back(scheduler, unit));
+    if (scheduler_has_open_run(scheduler, unit->name))
+        return true;
+    if (owes_failed_run(scheduler, unit))
+        return !is_time_over(scheduler, unit);
+    return scheduler_is_at_work(scheduler, unit) && !is_time_over(scheduler, unit) &&
+           !runs_back_to_back(scheduler, unit);
 }
 
 bool scheduler_interrupts(const struct scheduler *scheduler, const struct registry_unit *unit)

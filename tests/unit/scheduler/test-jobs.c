@@ -43,6 +43,23 @@ static void running(struct world *w, const char *text)
     world_forget(w);
 }
 
+/* The machine reports the state first, and the run when it has asked systemd for the reason. */
+static void a_shutdown_waits_for_the_record_of_a_failed_run(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    is_shut_down(&w, "a", true);
+    advance(&w, 1500);
+    start_fails(&w, "a", "job.service");
+    advance(&w, 1500);
+    assert_string_equal(placed_on(&w, "job.service"), "a");
+    job_ends(&w, "a", "job.service", FAILED);
+    advance(&w, 100);
+    assert_int_equal(job_of(&w)->runs.finished, RUN_FAILED);
+    world_done(&w);
+}
+
 static void a_success_is_final(void **state)
 {
     struct world w;
@@ -788,6 +805,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_success_is_final),
+        cmocka_unit_test(a_shutdown_waits_for_the_record_of_a_failed_run),
         cmocka_unit_test(the_first_failure_is_the_last_without_a_limit),
         cmocka_unit_test(a_job_that_systemd_starts_again_has_not_failed),
         cmocka_unit_test(a_failed_unit_moves_when_its_run_is_stored),
