@@ -19,21 +19,21 @@
 
 static bool is_excused(const struct sim_host *host, const char *unit)
 {
+    const struct assigned *assigned = sim_assigned(host, unit);
     uint64_t ms = laws.hosts[sim_original_index(host)].lost_ms;
 
-    return ms > 0 && ms >= sim_assigned(host, unit)->at_ms;
+    return ms > 0 && (ms >= assigned->at_ms || assigned->keeps_excuse);
 }
 
-/* A new leader leaves a run on its previous host until the target has reported. That does not make a lost
- * host's stopping process a new one. */
-static void keep_excuse(const struct sim_host *host, const char *name)
+/* A new leader leaves a unit on its previous host until the target has connected, because that copy may be
+ * the only one. For a host that was lost, this is no new assignment. */
+static bool keeps_excuse(const struct sim_host *host, const char *name)
 {
     const struct registry_unit *unit = registry_unit(laws.truth, name);
-    const struct sim_unit *process = sim_systemd_unit(host, name);
 
-    if (unit != NULL && !streq(unit->target, host->machine_id) && process != NULL &&
-        process->job == SIM_JOB_STOP && is_excused(host, name))
-        sim_assigned(host, name)->excused_run = process->run;
+    return is_excused(host, name) && unit != NULL && unit->target[0] != '\0' &&
+           !streq(unit->target, host->machine_id) && sim.current->scheduler != NULL &&
+           scheduler_machine_state(sim.current->scheduler, unit->target) == MACHINE_EXPECTED;
 }
 
 bool __real_downlink_send(struct downlink *downlink, const char *machine_id,
@@ -54,7 +54,7 @@ bool __wrap_downlink_send(struct downlink *downlink, const char *machine_id,
         for (size_t i = 0; i < share->n_units; i++) {
             struct assigned *assigned = sim_assigned(host, share->units[i]->name);
 
-            keep_excuse(host, share->units[i]->name);
+            assigned->keeps_excuse = keeps_excuse(host, share->units[i]->name);
             assigned->at_ms = sim.now_ms;
             assigned->told_version = registry_version(store_registry(sim.current->store));
             strbuf_addf(&text, " +%s:%llu", share->units[i]->name,
@@ -128,8 +128,6 @@ static bool may_be_two(const struct sim_host *host, const struct sim_unit *unit,
     if (twin->began_ms < laws.hosts[sim_original_index(other)].lost_ms &&
         laws.hosts[sim_original_index(other)].lost_ms <= unit->began_ms &&
         unit->began_ms < sim_assigned(other, unit->name)->at_ms)
-        return true;
-    if (twin->job == SIM_JOB_STOP && sim_assigned(other, unit->name)->excused_run == twin->run)
         return true;
     /* The host may also be one that the unit was to move to, and that hears late that it went on to another.
      */

@@ -16,8 +16,8 @@
  *     have the unit. In a drain: the history hands the unit over from one host to the other. If the new
  *     process was started with OnDisconnect=stop, a person must have confirmed that the other host is
  *     lost. If both processes were, there is only one exception: one of the hosts stood still as a whole
- *     when its lease ended. A process that was stopping on a host that is back keeps the first exception,
- *     even if a new leader names the unit there until its target has reported.
+ *     when its lease ended. A lost host that is back keeps the first exception if a new leader only
+ *     leaves the unit there until its target has connected.
  *  5. fleetd only starts a unit that was placed on its host. It stops or restarts a process only if, after
  *     the generation for which the process was started, the history has a version that does not want the
  *     unit there, wants another content, wants a restart, wants a lease that the process does not have, or

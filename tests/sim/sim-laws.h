@@ -72,9 +72,9 @@ struct history {
 
 /* A unit on a host. */
 struct assigned {
-    char *key;            /* "HOST/UNIT" */
-    uint64_t at_ms;       /* When the host was last told to have the unit. */
-    uint32_t excused_run; /* It has outlasted the loss of the host, and was stopping at that time; 0: none. */
+    char *key;              /* "HOST/UNIT" */
+    uint64_t at_ms;         /* When the host was last told to have the unit. */
+    bool keeps_excuse;      /* That was after its loss, and only until the target connects (law 4). */
     uint64_t told_version;  /* The registry's version of the leader that told it. */
     uint64_t unfit_version; /* Of a global unit: the last version in which it did not apply to the host. */
     uint64_t failed_ms;     /* The last failure of the unit's process there; 0: none. */
