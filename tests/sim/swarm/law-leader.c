@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/mirrors/state.h"
+#include "raftstore/registry/events/problems.h"
 #include "raftstore/registry/move/moves.h"
 #include "tests/sim/swarm/swarm.h"
 
@@ -69,7 +70,8 @@ static bool has_unprepared_mirror(const struct registry_unit *unit)
 }
 
 /* Adds "KIND UNIT" for the problems of mirrors that time alone may change. The next round may end
- * mirror-behind, and failover-blocked begins when its obstacle has lasted. */
+ * mirror-behind, and failover-blocked begins when its obstacle has lasted. The next leader waits again if
+ * that problem is too new to be in the registry. */
 static void find_passing_problems(struct strlist *ret)
 {
     const struct registry_unit *unit;
@@ -80,7 +82,8 @@ static void find_passing_problems(struct strlist *ret)
 
         if (run != NULL && run->failures > 0)
             strlist_take(ret, xasprintf("mirror-behind %s", unit->name));
-        if (run != NULL && run->blocked_ms != 0 && !run->is_blocked)
+        if (run != NULL && run->blocked_ms != 0 &&
+            (!run->is_blocked || registry_problem(sim_truth(), "failover-blocked", unit->name, "") == NULL))
             strlist_take(ret, xasprintf("failover-blocked %s", unit->name));
     }
 }
