@@ -88,6 +88,18 @@ static void find_passing_problems(struct strlist *ret)
     }
 }
 
+/* Whether a running rollout is yet to give the unit a larger reservation on a lost machine. A new leader has
+ * never heard that machine's capacity, and pauses. */
+static bool awaits_lost_capacity(const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(registry_history_owner(sim_truth(), unit));
+    const struct registry_machine *machine = registry_machine(sim_truth(), unit->target);
+
+    return rollout != NULL && rollout->state == ROLLOUT_RUNNING && !rollout->back && machine != NULL &&
+           machine->lost &&
+           plan_recheck_for(unit->requirements, registry_requirements(unit, rollout->content)).room;
+}
+
 /* Whether the old leader would decide something, too, when its time comes. */
 static bool is_something_due(void)
 {
@@ -102,7 +114,8 @@ static bool is_something_due(void)
                                 units[i]->is_arriving;
 
         if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]) ||
-            may_be_prepared_anew(units[i]) || has_unprepared_mirror(units[i]))
+            may_be_prepared_anew(units[i]) || has_unprepared_mirror(units[i]) ||
+            awaits_lost_capacity(units[i]))
             return true;
     }
     for (unsigned i = 0; i < swarm.app_count; i++)
