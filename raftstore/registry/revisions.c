@@ -511,7 +511,7 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
         note_revision(registry, EVENT_CHANGED, unit, revision.message);
     if (revision.state == ROLLOUT_RUNNING)
         note_revision(registry, EVENT_ROLLOUT_STARTED, unit, revision.message);
-    if (!revision.deferred || registry_is_held_back(unit, ""))
+    if (!revision.deferred || registry->level < FEATURE_LEVEL_POINTS || registry_is_held_back(unit, ""))
         registry_copies_hold_back(registry, unit);
     forget_oldest(registry, unit);
     strlist_add(&registry->changes.units, unit->name);

@@ -489,7 +489,10 @@ static bool restarts_held_back(const struct registry *registry, const Fleet__Uni
 
     if (registry->level < FEATURE_LEVEL_EXACT_RESTARTS || unit == NULL || !registry_is_held_back(unit, ""))
         return false;
-    return !change->roll || (!change->has_text && registry_is_deferred(unit)); /* No rollout takes it over. */
+    if (!change->roll)
+        return true;
+    /* No rollout takes it over. */
+    return registry->level >= FEATURE_LEVEL_POINTS && !change->has_text && registry_is_deferred(unit);
 }
 
 /* Keeps what outlives the unit. */
