@@ -222,6 +222,17 @@ static bool retries_assignment(const struct scheduler *scheduler, const struct r
            unit->generation > registry_lost_since(scheduler->registry);
 }
 
+/* Whether the machine is between the stop and the start of the restart for the present assignment. The leader
+ * that made it has waited, as above. */
+static bool is_restarting(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct scheduler_report *report)
+{
+    if (!copy_is_launched(report) || !copy_has_reached(report, 1))
+        return false;
+    return copy_was_started_for(report, unit->generation) &&
+           unit->generation > registry_lost_since(scheduler->registry);
+}
+
 /* Whether the machine still has its copy from when the unit was global. The assignment would restart that as
  * the only copy, so it waits for the other machines like a first start. */
 static bool has_global_copy(const struct scheduler *scheduler, const struct host *host,
@@ -246,7 +257,7 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
      * does start it, and the machine reports no generation. A unit that has failed or finished keeps its
      * generation: it must not be taken away, because the next assignment would start it again. */
     own = has_global_copy(scheduler, target, unit) ? NULL : host_report(target, unit->name);
-    if (copy_is_up(own) ||
+    if (copy_is_up(own) || is_restarting(scheduler, unit, own) ||
         (copy_is_launched(own) && (!scheduler_needs_lease(unit) || copy_is_at(own, unit->generation))))
         return NULL;
     holder = retries_assignment(scheduler, unit, own) ? NULL : find_leased_holder(scheduler, unit, target);

@@ -559,6 +559,26 @@ static void test_a_new_leader_withdraws_no_unit_that_its_machine_retries(void **
     world_done(&w);
 }
 
+/* The machine reports the moment between the stop and the start of a restart. */
+static void test_a_new_leader_withdraws_no_unit_that_is_restarting(void **state)
+{
+    struct world w;
+    struct item *item;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    reports(&w, "a", "x.service", "active");
+    user_restarts(&w, "x.service");
+    item = item_of(machine_of(&w, "a"), "x.service");
+    assert_true(item->carried_out < item->wanted);
+    item->asked = item->wanted;
+    strcpy(item->active, "inactive");
+    leads(&w);
+    opens_session(&w, "a");
+    assert_true(is_assigned(&w, "a", "x.service"));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -585,6 +605,7 @@ int main(void)
         cmocka_unit_test(test_a_lease_that_was_extended_without_a_session_is_waited_for),
         cmocka_unit_test(test_extensions_end_when_the_machine_is_lost),
         cmocka_unit_test(test_an_expired_lease_needs_a_session),
+        cmocka_unit_test(test_a_new_leader_withdraws_no_unit_that_is_restarting),
         cmocka_unit_test(a_first_start_waits_for_a_withheld_peer),
         cmocka_unit_test(an_update_waits_for_a_withheld_peer),
         cmocka_unit_test(a_wait_through_a_loaded_peer_ends),
