@@ -11,11 +11,12 @@
 #include "base/cleanup.h"
 #include "tests/sim/sim-menu.h"
 
-#define WARM_UP_MS   12000u
-#define QUIET_MS     16000u /* With the longest ttl, a wrong clock is recorded 15 s after a join. */
-#define LEASE_MS_MAX 25000u
-#define LOOK_MS      35000u /* Within this time, a leader that moves units by itself has looked for a move. */
-#define IDLE_MS      30000u
+#define WARM_UP_MS       12000u
+#define QUIET_MS         16000u /* With the longest ttl, a wrong clock is recorded 15 s after a join. */
+#define LEASE_MS_MAX     25000u
+#define LOOK_MS          35000u /* Within this time, a leader that moves units by itself has looked for a move. */
+#define IDLE_MS          30000u
+#define IDLE_PERIODS_MAX 3u
 
 /* The longest time from the end of faults to the wanted state: a ttl, and pauses of up to 60 s. */
 #define SETTLE_MS 180000u
@@ -296,6 +297,30 @@ static uint64_t rebalancing_ms(void)
     return is_rebalanced(sim.seed) ? count * LOOK_MS : 0;
 }
 
+/* The sum of the generations of the units that move after a failure. */
+static uint64_t flaky_generations(void)
+{
+    const struct registry_unit *f0 = registry_unit(sim_truth(), "f0.service"),
+                               *f1 = registry_unit(sim_truth(), "f1.service");
+
+    return (f0 != NULL ? f0->generation : 0) + (f1 != NULL ? f1->generation : 0);
+}
+
+/* A unit that fails on all machines is tried again, after an interval that doubles. So one of a few periods
+ * is free of that. */
+static void stay_idle(void)
+{
+    for (unsigned periods = 1;; periods++) {
+        const uint64_t generations = flaky_generations();
+
+        sim.messages = sim.actions = 0;
+        sim_run_until(sim.now_ms + IDLE_MS);
+        if (periods == IDLE_PERIODS_MAX || flaky_generations() == generations)
+            return;
+        sim_run_until(sim.now_ms + QUIET_MS);
+    }
+}
+
 /* Runs until the cluster is in the wanted state, and has been quiet there for a while. */
 static void wait_until_settled(void)
 {
@@ -325,7 +350,7 @@ static void wait_until_settled(void)
     if (sim.now_ms >= until_ms)
         sim_fail("it does not come to rest");
     sim_note(NULL, "--- all is well");
-    sim_run_until(sim.now_ms + IDLE_MS);
+    stay_idle();
     if (sim.messages + sim.actions > 0)
         sim_fail("it is not idle: %llu messages, %llu actions", (unsigned long long)sim.messages,
                  (unsigned long long)sim.actions);
