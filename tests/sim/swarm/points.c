@@ -354,20 +354,29 @@ static bool has_problem(const struct registry_unit *unit)
     return false;
 }
 
-/* In two states, the unit's problem only says where to look, and the manual has the remedy. Returns false in
- * any other one. */
+static bool has_failed_job(void)
+{
+    const struct registry_unit *job = registry_unit(sim_truth(), "j3.service");
+
+    return job != NULL && job->runs.finished == RUN_FAILED;
+}
+
+/* In three states, the unit's problem only says where to look, and the manual has the remedy. Returns false
+ * in any other one. */
 static bool follow_manual(const struct registry_unit *unit)
 {
+    const bool was_stopped = mishaps_have_stopped((enum part)(swarm_app_of(unit->name) - swarm.apps));
+
     if (!has_problem(unit))
         return false;
-    if (points_law_has_no_way_back(unit)) {
+    if (points_law_has_no_way_back(unit) || (was_stopped && has_failed_job())) {
         sim_note(NULL, "--- the user applies corrected files");
         points_law_next(POINT_UNDECIDED, false);
         apply(&(struct deed){.has_extra = registry_unit(sim_truth(), "x5.service") != NULL});
         sim_point_counts.corrections++;
         return true;
     }
-    if (mishaps_have_stopped((enum part)(swarm_app_of(unit->name) - swarm.apps))) {
+    if (was_stopped) {
         sim_note(NULL, "--- the user rolls back a release that no trial has judged");
         points_roll_back(sim_leader(), registry_points(sim_truth())->prev->phase == POINT_KEPT);
         sim_point_counts.unjudged++;
