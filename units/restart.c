@@ -59,6 +59,29 @@ enum unit_difference unit_difference(const struct unit_file *before, const struc
     return streq(old, new) ? UNIT_DIFFERS_OUTSIDE : UNIT_DIFFERS_INSIDE;
 }
 
+/* NULL: the unit pulls no image. */
+static struct unit_file *without_image(const struct unit_file *file)
+{
+    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file, NULL);
+    struct unit_file *rest;
+
+    if (!quadlet_pulls(quadlet))
+        return NULL;
+    rest = unit_file_new();
+    for (size_t i = 0; i < file->count; i++)
+        unit_file_add(rest, file->options[i].section, file->options[i].name, file->options[i].value);
+    quadlet_set_digest(rest, "");
+    unit_file_remove(rest, "Container", "Image");
+    return rest;
+}
+
+bool unit_only_pulls(const struct unit_file *before, const struct unit_file *after)
+{
+    _cleanup_(unit_file_freep) struct unit_file *a = without_image(before), *b = without_image(after);
+
+    return a != NULL && b != NULL && unit_difference(a, b) != UNIT_DIFFERS_INSIDE;
+}
+
 /* The checker is a process of the unit. */
 static bool checks_differ(const struct requirements *a, const struct requirements *b)
 {

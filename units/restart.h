@@ -19,6 +19,10 @@ enum unit_difference {
 
 enum unit_difference unit_difference(const struct unit_file *before, const struct unit_file *after);
 
+/* Whether both files are those of a container, and its processes see no difference but the image that it
+ * pulls. A built image is a file of the unit, so it is a difference. */
+bool unit_only_pulls(const struct unit_file *before, const struct unit_file *after);
+
 /* Whether a running unit is restarted for the new file: it differs inside and is no target or slice, its
  * health check changes, or it gets OnDisconnect=stop and must run under a lease. */
 bool unit_needs_restart(const char *name, const struct unit_file *before, const struct unit_file *after);

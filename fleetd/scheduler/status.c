@@ -24,7 +24,6 @@
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/text.h"
 #include "fleetd/scheduler/jobs/timers.h"
-#include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/liveness/unreachable.h"

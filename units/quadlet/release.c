@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "units/notation.h"
 #include "units/requirements.h"
-#include "units/restart.h"
 #include "units/text.h"
 
 #define ALPHANUMERIC    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -58,29 +57,6 @@ bool release_is_marked(const struct unit_file *file)
         if (str_has_prefix(labels.items[i], POLICY_LABEL))
             policy = labels.items[i] + strlen(POLICY_LABEL);
     return streq(policy, "registry");
-}
-
-/* NULL: the unit pulls no image. */
-static struct unit_file *without_image(const struct unit_file *file)
-{
-    _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file, NULL);
-    struct unit_file *rest;
-
-    if (!quadlet_pulls(quadlet))
-        return NULL;
-    rest = unit_file_new();
-    for (size_t i = 0; i < file->count; i++)
-        unit_file_add(rest, file->options[i].section, file->options[i].name, file->options[i].value);
-    quadlet_set_digest(rest, "");
-    unit_file_remove(rest, "Container", "Image");
-    return rest;
-}
-
-bool release_only_pulls(const struct unit_file *before, const struct unit_file *after)
-{
-    _cleanup_(unit_file_freep) struct unit_file *a = without_image(before), *b = without_image(after);
-
-    return a != NULL && b != NULL && unit_difference(a, b) != UNIT_DIFFERS_INSIDE;
 }
 
 int release_check_tag(const char *tag, struct err *err)

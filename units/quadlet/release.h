@@ -20,10 +20,6 @@ int release_check(const struct requirements *r, struct err *err);
  * container without ReleasedBy=. fleetd itself never acts on the mark. */
 bool release_is_marked(const struct unit_file *file);
 
-/* Whether both files are those of a container, and its processes see no difference but the image that it
- * pulls. A built image is a file of the unit, so it is a difference. */
-bool release_only_pulls(const struct unit_file *before, const struct unit_file *after);
-
 /* Refuses a text that cannot be the tag of an image: -EINVAL. */
 int release_check_tag(const char *tag, struct err *err);
 

@@ -40,20 +40,6 @@
 #define PASS_MARKS_MAX  500u
 #define HOSTS_IN_ONE_MS 250u
 
-static const struct registry_machine *member(const struct scheduler *scheduler, const struct host *host)
-{
-    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
-
-    return machine != NULL && machine->registered && !host->removed ? machine : NULL;
-}
-
-bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host)
-{
-    const struct registry_machine *machine = member(scheduler, host);
-
-    return machine != NULL && machine->awaited && !machine->lost;
-}
-
 static uint64_t silent_ms(const struct scheduler *scheduler, const struct host *host)
 {
     return scheduler->now_ms - host->heard_ms;
@@ -80,7 +66,7 @@ bool scheduler_answers_probes(const struct scheduler *scheduler, const struct ho
  */
 static uint64_t awaited_answer_ms(const struct scheduler *scheduler, const struct host *host)
 {
-    const struct registry_machine *machine = member(scheduler, host);
+    const struct registry_machine *machine = scheduler_member(scheduler, host);
     uint64_t refusal_end_ms = host->refused_ms + REFUSED_MS, wait_end_ms = host->heard_ms + scheduler->ttl_ms;
 
     if (machine == NULL || machine->level < FEATURE_LEVEL_STAND_IN || host->refused_ms == 0)
@@ -100,7 +86,7 @@ static bool may_answer_soon(const struct scheduler *scheduler, const struct host
 /* Whether the leader need not wait for the machine: it is no member, or the registry says that it is lost. */
 static bool is_given_up(const struct scheduler *scheduler, const struct host *host)
 {
-    const struct registry_machine *machine = member(scheduler, host);
+    const struct registry_machine *machine = scheduler_member(scheduler, host);
 
     return machine == NULL || machine->lost;
 }
@@ -121,7 +107,7 @@ static void count_silent(const struct scheduler *scheduler, const struct name_se
 {
     *ret_silent = *ret_of = 0;
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        const struct registry_machine *machine = member(scheduler, host);
+        const struct registry_machine *machine = scheduler_member(scheduler, host);
         bool lately = lost_lately(host);
 
         if (machine == NULL || scheduler_is_unjoined(scheduler, host) ||
@@ -430,7 +416,7 @@ static bool may_note_shutdown(const struct scheduler *scheduler, const struct ho
 
 bool scheduler_lacks_verdict(const struct scheduler *scheduler, const struct host *host)
 {
-    const struct registry_machine *machine = member(scheduler, host);
+    const struct registry_machine *machine = scheduler_member(scheduler, host);
 
     return machine != NULL &&
            ((host->state == MACHINE_LOST && !machine->lost) ||

@@ -8,10 +8,6 @@
 /* Whether probes have shown since the machine's last message that its host is up. */
 bool scheduler_answers_probes(const struct scheduler *scheduler, const struct host *host);
 
-/* Whether the machine was a member before the restore of the cluster, has not joined again, and is not lost.
- * Its host may be off for good, or may still run all its earlier units. */
-bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host);
-
 /* Whether the mass-failure brake would hold if the machines with these ids fell silent now. */
 bool scheduler_would_brake(const struct scheduler *scheduler, const struct name_set *ids);
 

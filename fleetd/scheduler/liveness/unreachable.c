@@ -29,6 +29,20 @@ bool scheduler_may_run_unheard(const struct scheduler *scheduler, const struct h
     return scheduler_unheard_end_ms(scheduler, host, unit) != 0;
 }
 
+const struct registry_machine *scheduler_member(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    return machine != NULL && machine->registered && !host->removed ? machine : NULL;
+}
+
+bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = scheduler_member(scheduler, host);
+
+    return machine != NULL && machine->awaited && !machine->lost;
+}
+
 bool scheduler_daemon_was_stopped(const struct scheduler *scheduler, const struct host *host)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);

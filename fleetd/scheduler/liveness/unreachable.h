@@ -13,6 +13,11 @@ void scheduler_add_unreachable(const struct scheduler *scheduler, const char *un
 /* "node2 (1234abcd) is lost: web.service may run there until it is back". The caller owns the text. */
 char *scheduler_unreachable_text(const struct scheduler *scheduler, const struct host *host,
                                  const char *unit);
+/* The host's machine; NULL: it is not registered, or was removed. */
+const struct registry_machine *scheduler_member(const struct scheduler *scheduler, const struct host *host);
+/* Whether the machine was a member before the restore of the cluster, has not joined again, and is not lost.
+ * Its host may be off for good, or may still run all its earlier units. */
+bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host);
 /* Whether somebody has stopped the machine's fleetd, and the machine itself still answers. */
 bool scheduler_daemon_was_stopped(const struct scheduler *scheduler, const struct host *host);
 /* Why the machine cannot be reached, as the end of a sentence that begins with its name. Static. */

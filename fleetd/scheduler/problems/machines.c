@@ -9,7 +9,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
-#include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/placement/devices.h"
 #include "fleetd/scheduler/problems/cluster_ports.h"

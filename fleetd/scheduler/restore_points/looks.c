@@ -13,7 +13,7 @@
 #include "raftstore/registry/contents.h"
 #include "units/name.h"
 #include "units/quadlet/flags.h"
-#include "units/quadlet/release.h"
+#include "units/restart.h"
 
 #define SILENCE_MAX_MS 30000u
 #define ERROR_MAX      400u
@@ -270,7 +270,7 @@ static bool keeps_configuration(const struct judgement *j, const struct registry
         return false;
     before = registry_content_parse(earlier);
     after = registry_content_parse(registry_wanted_content(unit));
-    return release_only_pulls(before, after);
+    return unit_only_pulls(before, after);
 }
 
 /* A tunnel is connected all the time, and its user configures it. So a service has none if it had none before

@@ -480,7 +480,7 @@ static void test_a_change_that_only_pulls(void **state)
         _cleanup_(unit_file_freep) struct unit_file *before = stored_container(cases[i].before),
                                                     *after = stored_container(cases[i].after);
 
-        if (release_only_pulls(before, after) != cases[i].only_pulls)
+        if (unit_only_pulls(before, after) != cases[i].only_pulls)
             fail_msg("%s", cases[i].after);
     }
 }
