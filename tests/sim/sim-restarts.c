@@ -168,7 +168,10 @@ void sim_restart_add_properties(const struct systemd *systemd, const char *name,
     add_text(reply, "SubState", sim_unit_sub_word(unit));
     add_text(reply, "Restart", "always");
     add_text(reply, "Type", has_line(unit, "Type=oneshot") ? "oneshot" : "simple");
-    add_text(reply, "Result", unit->state == SIM_FAILED ? "exit-code" : "success");
+    add_text(reply, "Result",
+             unit->state != SIM_FAILED ? "success"
+             : unit->shows_limit       ? "start-limit-hit"
+                                       : "exit-code");
     add_text(reply, "Requires", has_line(unit, SIM_REQUIRES) ? SIM_BASE : "");
     add_text(reply, "BindsTo", has_line(unit, SIM_BINDS_TO) ? SIM_BASE : "");
     add_number(reply, "NRestarts", unit->restarts);

@@ -155,6 +155,8 @@ void sim_unit_set_state(struct systemd *systemd, struct sim_unit *unit, enum sim
     }
     if (state != SIM_ACTIVATING)
         unit->awaits_restart = false;
+    if (state != SIM_FAILED)
+        unit->shows_limit = false;
     if (state == SIM_ACTIVE)
         unit->active_ms = sim.now_ms;
     if (unit->state == SIM_ACTIVE)
@@ -363,6 +365,8 @@ static void refuse_start(struct systemd *systemd, struct sim_unit *unit, const c
 {
     sim_note(systemd->host, "    %s is not started: %s", unit->name, result);
     sim_law_failed(systemd->host, unit);
+    if (streq(result, "failed") && unit->state == SIM_INACTIVE)
+        unit->shows_limit = true;
     if (streq(result, "failed"))
         sim_unit_set_state(systemd, unit, SIM_FAILED);
     else if (unit->state == SIM_ACTIVATING)

@@ -306,6 +306,7 @@ struct sim_unit {
     /* With Restart= (sim-restarts.c). */
     bool awaits_restart; /* It is SIM_ACTIVATING, and waits for RestartSec=. */
     uint32_t restarts;
+    bool shows_limit;     /* The start limit has followed a clean stop, so Result= names it. */
     unsigned limit_count; /* Its starts since 'limit_since_ms'. */
     uint64_t limit_since_ms;
     uint64_t began_us, exit_us; /* systemd's monotonic time stamps. */
