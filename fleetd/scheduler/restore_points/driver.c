@@ -347,8 +347,8 @@ static enum trial_verdict judge_trial(struct step *s, struct err *why)
 {
     enum trial_verdict verdict;
 
-    if (s->point->remark[0] !=
-        '\0') { /* A return was given up. Its cause stays, whatever the units do now. */
+    /* A return was given up. Its cause stays, whatever the units do now. */
+    if (s->point->remark[0] != '\0') {
         (void)err_set(why, -EIO, "%s", s->point->reason);
         return TRIAL_FAILED;
     }
