@@ -183,7 +183,7 @@ static int check_directory(const json_t *application, const char *arg, const cha
     if (why == NULL || (use != APPLICATION_DESTROY && !is_path && units == LOCAL_NONE))
         return CTL_EXIT_DONE;
     if (use == APPLICATION_DESTROY || (use == APPLICATION_STOP && (is_path || units == LOCAL_OTHER)) ||
-        (use != APPLICATION_READ && terminal_has_person()))
+        (use != APPLICATION_READ && use != APPLICATION_READ_WHOLE && terminal_has_person()))
         return ctl_error("Application %s %s; if you mean that application, name it by its ID: %s/", arg, why,
                          id);
     print_warning("application %s %s; its ID is %s/", arg, why, id);

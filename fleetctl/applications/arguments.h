@@ -11,6 +11,7 @@
 /* What a verb does to the applications that it is given. */
 enum application_use {
     APPLICATION_READ,
+    APPLICATION_READ_WHOLE, /* It needs more than the units, which takes a further request. */
     APPLICATION_CHANGE,
     APPLICATION_STOP,
     APPLICATION_DESTROY,
