@@ -186,7 +186,15 @@ static bool has_heir(const struct registry *registry, const struct data_user *us
     return false;
 }
 
-/* Whether a destroyed unit may never have started, while an earlier one is known to have used the data. */
+/* An aborted update unloads the units that it has added, and they keep their homes. */
+static bool has_left(const struct registry *registry, const struct registry_unit *owner)
+{
+    return owner == NULL ||
+           (registry->level >= FEATURE_LEVEL_POINTS && owner->desired == UNIT_STATE_INACTIVE);
+}
+
+/* Whether a unit that has left may never have started, while an earlier one is known to have used the data.
+ */
 static bool hides_used_home(const struct registry *registry, const struct data_user *user,
                             const struct strlist *owners, size_t orphan)
 {
@@ -200,6 +208,21 @@ static bool hides_used_home(const struct registry *registry, const struct data_u
     return false;
 }
 
+/* Whether an update in one stop removes the unit. It stays until the verdict, but never runs beside the units
+ * of that release, so its ports and conflicts keep none of them from its data. */
+static bool is_being_replaced(const struct registry *registry, const struct registry_unit *owner)
+{
+    for (const struct registry_point *point = registry->open_points; point != NULL;
+         point = point->open_next) {
+        const struct point_unit *entry =
+            name_map_get(&point->units, registry_history_owner(registry, owner)->name);
+
+        if (entry != NULL && entry->is_removed)
+            return true;
+    }
+    return false;
+}
+
 static void search(const struct registry *registry, const struct data_user *user, const char *name,
                    struct data_place *best)
 {
@@ -210,19 +233,20 @@ static void search(const struct registry *registry, const struct data_user *user
         return;
     for (size_t i = owners->count; i-- > 0;) {
         struct data_place place;
-        const struct registry_unit *owner;
+        const struct registry_unit *owner, *rival;
 
         if (is_self_or_sibling(user, owners->items[i]))
             continue;
         owner = registry_unit(registry, owners->items[i]);
         place.home = owner != NULL ? registry_home_of(registry, owner)
                                    : registry_recorded_home(registry, owners->items[i]);
-        if (place.home == NULL || (owner == NULL && hides_used_home(registry, user, owners, i)))
+        if (place.home == NULL || (has_left(registry, owner) && hides_used_home(registry, user, owners, i)))
             continue;
         if (is_ideal(user, best) && !is_newer(place.home, best->home))
             return;
-        place.attracts = !may_want_other_machine(user, owner);
-        place.binds = place.attracts && (owner == NULL || user->requirements->machine_of.count == 0);
+        rival = owner != NULL && !is_being_replaced(registry, owner) ? owner : NULL;
+        place.attracts = !may_want_other_machine(user, rival);
+        place.binds = place.attracts && (rival == NULL || user->requirements->machine_of.count == 0);
         if (is_better(user, &place, best) && (owner != NULL || !has_heir(registry, user, place.home, owners)))
             *best = place;
     }

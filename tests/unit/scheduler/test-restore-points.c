@@ -26,7 +26,7 @@
 #define JOB_AT(n)   JOB NUMBER(n)
 #define UPDATE_MS   30000u
 
-/* Applies pairs of a name and a file as one application. */
+/* Applies pairs of a name and a file as one application. The file NULL removes the unit. */
 static void release(const char *name, ...)
 {
     Fleet__UnitChange changes[4], *list[ARRAY_SIZE(changes)];
@@ -43,6 +43,9 @@ static void release(const char *name, ...)
         body.n_changes++;
         fleet__unit_change__init(change);
         change->name = (char *)name;
+        change->destroy = text == NULL;
+        if (change->destroy)
+            continue;
         change->has_text = change->was_healthy = true;
         change->text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
         change->desired = LAUNCHED;
@@ -613,6 +616,42 @@ static void a_stop_waits_for_a_destroyed_unit(void **state)
     assert_int_equal(point()->outcome, POINT_RETURNED);
 }
 
+#define WITH_PORT(n) DATA("files") "Announce=81\n" NUMBER(n) WATCH
+
+static void a_renamed_unit_with_a_port_stays_with_its_data(void **state)
+{
+    _cleanup_(freep) char *machine = NULL;
+
+    begin_shop();
+    release("old.service", WITH_PORT(1), NULL);
+    pass(5000);
+    machine = xstrdup(placed_on(w, "old.service"));
+    release(SITE, SITE_AT(2), "new.service", WITH_PORT(1), "old.service", NULL, NULL);
+    reach(POINT_KEPT);
+    assert_int_equal(point()->outcome, POINT_DONE);
+    assert_null(registry_unit(w->registry, "old.service"));
+    assert_string_equal(placed_on(w, "new.service"), machine);
+}
+
+static void an_aborted_update_leads_no_job_away_from_its_data(void **state)
+{
+    _cleanup_(freep) char *machine = NULL;
+
+    begin_shop();
+    release("old.service", WITH_PORT(1), NULL);
+    pass(5000);
+    machine = xstrdup(placed_on(w, "old.service"));
+    first_pass_fails();
+    release(SITE, SITE_AT(2), "new.service", WITH_PORT(1), NULL);
+    pass(STEP_MS);
+    assert_string_not_equal(placed_on(w, "new.service"), machine);
+    reach(POINT_ENDED);
+    assert_int_equal(point()->outcome, POINT_ABORTED);
+    user_submits(w, TASK, JOB "[Service]\nStateDirectory=files\n", LAUNCHED);
+    pass(STEP_MS);
+    assert_string_equal(placed_on(w, TASK), machine);
+}
+
 #define WORKER "worker@.service"
 
 static void a_new_replica_gets_no_code_from_before_a_migration(void **state)
@@ -838,6 +877,8 @@ int main(void)
         TEST(a_return_unloads_what_its_release_has_started),
         TEST(only_a_release_starts_what_an_aborted_one_has_added),
         TEST(a_stop_waits_for_a_destroyed_unit),
+        TEST(a_renamed_unit_with_a_port_stays_with_its_data),
+        TEST(an_aborted_update_leads_no_job_away_from_its_data),
         TEST(a_new_replica_gets_no_code_from_before_a_migration),
         TEST(no_remedy_names_a_return_that_is_refused),
         TEST(a_return_prepares_no_unit_that_it_unloads),
