@@ -235,5 +235,5 @@ def test_data_of_destroyed_units_is_listed_until_it_is_cleaned(cluster: Cluster)
     for host in cluster.hosts:
         host.write("/var/lib/db/rows", "old")
         restore(host, 1, "db")
-    user.says("clean --what=state db", f"{home.ip}: deleted /var/lib/db", f"on {home.name}, {former.name}: deleted 2")
+    user.says("clean --what=state db", f"on {home.name}: deleted /var/lib/db", f"on {home.name}, {former.name}: deleted 2")
     assert listed("--all") == ["web.service"]
