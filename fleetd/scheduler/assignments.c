@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
 #include "fleetd/scheduler/drains/handover.h"
+#include "fleetd/scheduler/homes/departures.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
@@ -55,7 +56,8 @@ static uint64_t wanted_generation(const struct scheduler *scheduler, const struc
                                   const struct registry_unit *unit)
 {
     if (unit == NULL || host->removed || mover_hold(scheduler, host, unit) != NULL ||
-        registry_holding_point(scheduler->registry, unit, host->id) != NULL)
+        registry_holding_point(scheduler->registry, unit, host->id) != NULL ||
+        departures_withdraw(scheduler, host, unit))
         return 0;
     /* The old machine keeps the generation that this leader has assigned to it, if any. */
     if (keeps_old_copy(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))

@@ -61,6 +61,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/events/lease_stops.c fleetd/scheduler/events/lease_stops.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
+	fleetd/scheduler/homes/departures.c fleetd/scheduler/homes/departures.h \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
 	fleetd/scheduler/homes/left_behind.c fleetd/scheduler/homes/left_behind.h \
 	fleetd/scheduler/homes/replication.c fleetd/scheduler/homes/replication.h \

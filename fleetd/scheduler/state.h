@@ -114,6 +114,7 @@ struct placing {
     uint64_t gather_until_ms; /* Until then, units are placed only if every machine has called. */
     uint64_t updates_due_ms;  /* When the registry gets the collected updates; UINT64_MAX: there are none. */
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
+    struct name_map departures;        /* By unit (homes/departures.h). */
 };
 
 /* drains/drain.h, drains/handover.h */

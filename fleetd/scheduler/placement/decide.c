@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/drains/kept_copy.h"
 #include "fleetd/scheduler/drains/rebalance.h"
+#include "fleetd/scheduler/homes/departures.h"
 #include "fleetd/scheduler/homes/left_behind.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/moves.h"
@@ -154,20 +155,29 @@ static enum move_result add_move(struct scheduler *scheduler, struct schedule *s
                                                                                   : MOVE_COMMAND_FULL;
 }
 
+static bool is_due(const struct scheduler *scheduler, const struct drain *drain, size_t index)
+{
+    return drain->leaves[index] && scheduler_move_wait(scheduler, drain->plan->changes[index].unit) == NULL;
+}
+
 static bool add_planned_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
     const struct drain *drain = scheduler_drain(scheduler);
+    _cleanup_(name_set_done) struct name_set held = {0};
 
     if (!scheduler_spend_budget(scheduler, drain)) {
         scheduler_drain_is_stuck(scheduler);
         return true;
     }
+    for (size_t i = 0; i < drain->plan->change_count; i++)
+        if (is_due(scheduler, drain, i))
+            departures_review(scheduler, drain->plan->changes[i].unit, &held);
     for (size_t i = 0; i < drain->plan->change_count; i++) {
         const struct plan_change *change = &drain->plan->changes[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
         _cleanup_(freep) char *reason = NULL;
 
-        if (!drain->leaves[i] || scheduler_move_wait(scheduler, unit->name) != NULL)
+        if (!is_due(scheduler, drain, i) || name_set_has(&held, unit->name))
             continue;
         reason = scheduler_leave_reason(scheduler, unit, change);
         if (add_move(scheduler, schedule, unit, change->to, reason,
@@ -205,6 +215,8 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
     _cleanup_(name_set_done) struct name_set early = {0}, held = {0};
 
     scheduler_find_early_users(scheduler, plan, &early);
+    for (size_t i = 0; i < plan->change_count; i++)
+        departures_review(scheduler, plan->changes[i].unit, &held);
     for (size_t i = 0; i < plan->change_count; i++) {
         if (name_set_has(&early, plan->changes[i].unit) || (is_growing && plan->changes[i].from == NULL))
             continue;
@@ -457,6 +469,7 @@ static void decide(struct scheduler *scheduler, struct effects *out)
         add_own_move(scheduler, &schedule);
         add_updates(scheduler, &schedule);
     }
+    departures_end_decision(scheduler);
     if (scheduler_plan(scheduler)->incomplete)
         continue_plan(scheduler, &schedule);
     if (schedule.body.n_placements == 0) {
@@ -510,6 +523,7 @@ void scheduler_forget_placing(struct scheduler *scheduler)
     timetable_done(&scheduler->moves.handovers);
     name_set_done(&scheduler->moves.moved);
     strlist_done(&scheduler->own_moves.units);
+    departures_forget(scheduler);
 }
 
 /* When units may be placed. */

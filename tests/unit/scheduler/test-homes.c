@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/departures.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/move/mover.h"
@@ -433,6 +434,55 @@ static void test_an_empty_home_binds_while_its_container_starts(void **state)
     refuses(&w, "a", DB, "inactive");
     advance(&w, 3 * TTL_MS);
     assert_string_equal(placed_on(&w, DB), "b");
+    world_done(&w);
+}
+
+static void begin_departure(struct world *w)
+{
+    three_machines(w);
+    raise_level(w);
+    user_submits(w, DB, STICKY, LAUNCHED);
+    refuses(w, "a", DB, "inactive");
+    becomes(w, "a", DRAINING);
+    advance(w, DEPARTURE_MAX_MS / 2);
+    assert_string_equal(placed_on(w, DB), "a");
+    assert_false(is_assigned(w, "a", DB));
+}
+
+static void test_a_unit_leaves_an_empty_home_after_its_machine_has_removed_it(void **state)
+{
+    struct world w;
+
+    begin_departure(&w);
+    lets_go(&w, "a", DB);
+    advance(&w, 100);
+    assert_true(is_assigned(&w, "b", DB));
+    world_done(&w);
+}
+
+static void test_a_start_during_a_departure_binds_the_unit(void **state)
+{
+    struct world w;
+
+    begin_departure(&w);
+    reports(&w, "a", DB, "active");
+    lets_go(&w, "a", DB);
+    advance(&w, 3 * TTL_MS);
+    assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_USED);
+    assert_true(is_assigned(&w, "a", DB));
+    assert_nowhere_else(&w);
+    world_done(&w);
+}
+
+static void test_a_departure_ends_with_its_cause(void **state)
+{
+    struct world w;
+
+    begin_departure(&w);
+    becomes(&w, "a", ACTIVE);
+    lets_go(&w, "a", DB);
+    advance(&w, 100);
+    assert_true(is_assigned(&w, "a", DB));
     world_done(&w);
 }
 
@@ -1152,6 +1202,9 @@ int main(void)
         cmocka_unit_test(test_units_that_are_kept_apart_have_their_own_data),
         cmocka_unit_test(test_a_home_binds_only_if_the_unit_may_have_started),
         cmocka_unit_test(test_an_empty_home_binds_while_its_container_starts),
+        cmocka_unit_test(test_a_unit_leaves_an_empty_home_after_its_machine_has_removed_it),
+        cmocka_unit_test(test_a_start_during_a_departure_binds_the_unit),
+        cmocka_unit_test(test_a_departure_ends_with_its_cause),
         cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
         cmocka_unit_test(test_a_boot_may_hide_a_first_start),
         cmocka_unit_test(test_a_move_waits_for_a_run_that_begins_at_its_stop),
