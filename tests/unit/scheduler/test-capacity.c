@@ -14,6 +14,7 @@
 #include "constraints/forecast.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/state.h"
+#include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world.h"
 
 #define MIB ((uint64_t)1024 * 1024)
@@ -197,6 +198,28 @@ static void test_a_new_leader_learns_it_again(void **state)
     world_done(&w);
 }
 
+/* A placement that is decided for the small revision must not get the large one. */
+static void test_a_unit_is_placed_before_its_room_for_an_update_is_judged(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    says(&w, "a", 1000, 0);
+    user_submits(&w, "y.service", ON_A_WITH("MemoryMax=600M\n"), LAUNCHED);
+    reports(&w, "a", "y.service", "active");
+    may_place(&w, false);
+    user_applies(&w, "x.service", ON_A_WITH("MemoryMax=100M\n"));
+    user_applies(&w, "x.service", ON_A_WITH("MemoryMax=500M\n"));
+    advance(&w, 1000);
+    may_place(&w, true);
+    advance(&w, 1000);
+    assert_string_equal(placed_on(&w, "x.service"), "a");
+    assert_non_null(
+        strstr(registry_rollout(registry_unit(w.registry, "x.service"))->reason, "does not fit on"));
+    world_done(&w);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -206,6 +229,7 @@ int main(void)
         cmocka_unit_test(test_a_unit_that_stops_needs_its_memory),
         cmocka_unit_test(test_a_new_revision_may_use_what_was_just_freed),
         cmocka_unit_test(test_an_old_copy_needs_its_memory),
+        cmocka_unit_test(test_a_unit_is_placed_before_its_room_for_an_update_is_judged),
         cmocka_unit_test(test_a_new_leader_learns_it_again),
     };
 
