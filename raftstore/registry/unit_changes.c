@@ -317,6 +317,11 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
         revision.restart = about->back ? about->restart : registry_due_restart(registry, unit);
         /* No step will restart the instances. A global unit has its restart already. */
         now.restart = revision.restart > 0 && !now.roll && !unit->requirements->global;
+        /* But not one that has waited for a stop (restart_awaits_stop()). It begins now. */
+        if (unit->requirements->global && about->back && revision.restart > unit->restart) {
+            revision.restart = registry->version;
+            now.restart = true;
+        }
     }
     if (unit != NULL && is_new)
         begin_revision(registry, unit, &revision, change->was_healthy);
@@ -353,6 +358,19 @@ static bool keeps_content(const struct registry *registry, const struct registry
                                    memcmp(change->text.data, wanted->text, wanted->text_size) == 0)));
 }
 
+/* A rolling restart has no rollout while the unit's revision waits for the stop of its application. That stop
+ * restarts all copies anyway, and an abort hands the restart to a rollout (restore_points/versions.c). */
+static bool restart_awaits_stop(const struct registry *registry, const struct registry_unit *unit,
+                                const Fleet__UnitChange *change)
+{
+    const struct registry_point *point;
+
+    if (!change->restart || !change->roll || change->has_text || !registry_is_deferred(unit))
+        return false;
+    point = registry_open_point_of(registry, unit->name);
+    return point != NULL && point_precedes_trial(point) && !unit->requirements->job.ends;
+}
+
 /* Makes the change, but only stores its content. A revision that has never had to run counts as healthy, so
  * that a rollback returns to it. */
 static void defer_content(struct registry *registry, const Fleet__UnitChange *change,
@@ -378,6 +396,10 @@ static void defer_content(struct registry *registry, const Fleet__UnitChange *ch
         /* Machines must not get an older generation than the one that they were told. */
         if (registry->level >= FEATURE_LEVEL_POINTS && registry_is_held_back(unit, ""))
             registry_unit_touch(registry, unit);
+    }
+    if (restart_awaits_stop(registry, unit, change)) {
+        unit->revisions[unit->revision_count - 1].restart = registry->version;
+        rest.restart = false;
     }
     rest.has_text = rest.roll = false;
     rest.restart = rest.restart && !awaits_point;
@@ -408,6 +430,7 @@ static void take_deferred(struct registry *registry, struct registry_unit *unit,
     change.file_replicas = rollout->file_replicas;
     change.roll =
         state == UNIT_STATE_LAUNCHED && !at_once && !is_job && !is_global && !unit->requirements->global;
+    change.restart = rollout->restart > 0 && !change.roll && state == UNIT_STATE_LAUNCHED;
     rollout->deferred = false;
     rollout->at_once = !change.roll;
     if (state != UNIT_STATE_LAUNCHED || is_job)
@@ -492,7 +515,8 @@ static bool restarts_held_back(const struct registry *registry, const Fleet__Uni
     if (!change->roll)
         return true;
     /* No rollout takes it over. */
-    return registry->level >= FEATURE_LEVEL_POINTS && !change->has_text && registry_is_deferred(unit);
+    return registry->level >= FEATURE_LEVEL_POINTS && !change->has_text && registry_is_deferred(unit) &&
+           !restart_awaits_stop(registry, unit, change);
 }
 
 /* Keeps what outlives the unit. */

@@ -197,13 +197,15 @@ static bool has_other_instance(const struct registry *registry, const struct reg
     return false;
 }
 
-/* The restart for a new credential whose rollout the release has replaced; 0: no instance lacks one. */
+/* The restart for a new credential that has waited for the stop, or whose rollout the release has replaced;
+ * 0: no instance lacks one. */
 static uint64_t interrupted_restart(const struct registry *registry, const struct registry_point *point,
                                     const struct registry_unit *unit)
 {
     const struct point_unit *entry = name_map_get(&point->units, unit->name);
 
-    return registry_due_restart_of(registry, unit, registry_revision(unit, entry->revision));
+    return registry_due_restart(registry, unit)
+               ?: registry_due_restart_of(registry, unit, registry_revision(unit, entry->revision));
 }
 
 /* Units that have kept running need a rollout only if an earlier one had left them with several revisions, or

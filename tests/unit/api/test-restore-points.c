@@ -344,6 +344,26 @@ static void an_aborted_update_hands_a_due_restart_back(void **state)
     assert_true(registry_is_outdated(rollout, registry_unit(world->registry, WEB)));
 }
 
+static void the_stop_is_the_restart_for_a_new_credential(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *unit;
+    uint64_t restart;
+
+    world->secure = true;
+    set_key(world, "{\"value\":\"b2xk\"}");
+    apply(world, "{}", NULL, WEB, KEYED(2), NULL);
+    reach(world, POINT_KEPT, "");
+    has_started(world, WEB);
+    apply(world, "{}", NULL, WEB, KEYED(3), NULL);
+    unit = registry_unit(world->registry, WEB);
+    restart = unit->restart;
+    set_key(world, "{\"value\":\"bmV3\"}");
+    assert_int_equal(unit->restart, restart);
+    reach(world, POINT_TRYING, "");
+    assert_false(registry_is_outdated(registry_rollout(unit), unit));
+}
+
 static unsigned start(struct world *world, const char *name)
 {
     return post(world, V1 "/units",
@@ -480,6 +500,7 @@ int main(void)
         cmocka_unit_test(a_clock_decides_no_start_after_a_return),
         TEST_WIKI(a_moved_application_prunes_after_its_verdict),
         TEST_WIKI(an_aborted_update_hands_a_due_restart_back),
+        TEST_WIKI(the_stop_is_the_restart_for_a_new_credential),
         TEST_WIKI(an_added_migration_gets_a_point),
         TEST_WIKI(the_advice_is_no_rollback_that_is_refused),
         TEST_WIKI(a_late_abort_discards_nothing),

@@ -116,6 +116,31 @@ static void a_rolling_restart_goes_on_after_an_aborted_update(unsigned variant)
     assert_int_equal(watched.least_active, 3);
 }
 
+#define SLOWLY_PREPARED "ExecPrepare=" SIM_SLOW "\n"
+
+static void a_credential_before_the_stop_restarts_no_copies_together(unsigned variant)
+{
+    static const char *const kinds[][3] = {
+        {"web.service", KEYED(1) GLOBAL, KEYED(2) GLOBAL SLOWLY_PREPARED UNPREPARED},
+        {"web@.service", KEYED(1) "Replicas=4\n", KEYED(2) "Replicas=4\n" SLOWLY_PREPARED UNPREPARED},
+    };
+    const char *const *kind = kinds[variant % 2];
+
+    set_credential("key", "old");
+    apply_as_application(kind[0], kind[1]);
+    pass(2 * REST_MS);
+    watch_units("web");
+    apply_as_application(kind[0], kind[2]);
+    pass(2000);
+    assert_int_equal(registry_points(sim_truth())->phase, POINT_PREPARING);
+    set_credential("key", "new");
+    pass(6 * REST_MS);
+    assert_int_equal(registry_points(sim_truth())->outcome, POINT_ABORTED);
+    assert_int_equal(count_processes_with("web", "new"), 4);
+    assert_int_equal(watched.least_active, 3);
+    assert_int_equal(watched.starts, 4);
+}
+
 static bool point_is_before_stop(void)
 {
     return registry_points(sim_truth())->phase < POINT_STOPPING;
@@ -390,6 +415,7 @@ int main(void)
         INCIDENT(a_failed_revision_with_an_inherited_restart_spares_the_old_copy, 2),
         INCIDENT(a_credential_during_a_preparation_restarts_nothing_in_place, 4),
         INCIDENT(a_rolling_restart_goes_on_after_an_aborted_update, 4),
+        INCIDENT(a_credential_before_the_stop_restarts_no_copies_together, 4),
         INCIDENT(an_update_in_one_stop_spreads_no_failed_revision, 2),
         INCIDENT(a_copy_that_awaits_a_preparation_keeps_its_place, 4),
         INCIDENT(replicas_that_leave_their_peer_are_updated_in_turn, 2),
