@@ -17,6 +17,7 @@
 #include "protocol/decode.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/releases/releases.h"
 #include "raftstore/registry/replicas.h"
 
@@ -391,10 +392,7 @@ static bool is_apply(const struct batch *batch)
 /* A repeated "apply" must not destroy a unit that the return of its release would need. */
 static bool awaits_verdict(const struct batch *batch, const char *name)
 {
-    const struct registry_point *point = registry_open_point_of(batch->registry, name);
-    const struct point_unit *entry = point != NULL ? name_map_get(&point->units, name) : NULL;
-
-    return entry != NULL && entry->is_removed && is_apply(batch);
+    return is_apply(batch) && registry_awaits_removal(batch->registry, name);
 }
 
 static int batch_propose(struct batch *batch, struct api_request *request)

@@ -186,7 +186,8 @@ static bool has_heir(const struct registry *registry, const struct data_user *us
     return false;
 }
 
-/* An aborted update unloads the units that it has added, and they keep their homes. */
+/* An unloaded unit keeps its home, like a destroyed one, and writes no more. An aborted update leaves such
+ * units. */
 static bool has_left(const struct registry *registry, const struct registry_unit *owner)
 {
     return owner == NULL ||
@@ -208,14 +209,11 @@ static bool hides_used_home(const struct registry *registry, const struct data_u
     return false;
 }
 
-/* Whether an update in one stop removes the unit. It stays until the verdict, but never runs beside the units
- * of that release, so its ports and conflicts keep none of them from its data. */
-static bool is_being_replaced(const struct registry *registry, const struct registry_unit *owner)
+bool registry_awaits_removal(const struct registry *registry, const char *unit)
 {
     for (const struct registry_point *point = registry->open_points; point != NULL;
          point = point->open_next) {
-        const struct point_unit *entry =
-            name_map_get(&point->units, registry_history_owner(registry, owner)->name);
+        const struct point_unit *entry = name_map_get(&point->units, unit);
 
         if (entry != NULL && entry->is_removed)
             return true;
@@ -244,7 +242,11 @@ static void search(const struct registry *registry, const struct data_user *user
             continue;
         if (is_ideal(user, best) && !is_newer(place.home, best->home))
             return;
-        rival = owner != NULL && !is_being_replaced(registry, owner) ? owner : NULL;
+        /* A unit never runs beside the release that removes it, so its ports and conflicts do not count. */
+        rival =
+            owner != NULL && !registry_awaits_removal(registry, registry_history_owner(registry, owner)->name)
+                ? owner
+                : NULL;
         place.attracts = !may_want_other_machine(user, rival);
         place.binds = place.attracts && (rival == NULL || user->requirements->machine_of.count == 0);
         if (is_better(user, &place, best) && (owner != NULL || !has_heir(registry, user, place.home, owners)))

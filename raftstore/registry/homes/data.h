@@ -37,6 +37,8 @@ bool registry_may_follow(const struct registry_unit *unit, const struct registry
 /* Whether data binds the unit to a machine, and would not with the requirements 'after'. */
 bool registry_ends_binding(const struct registry *registry, const struct registry_unit *unit,
                            const struct requirements *after);
+/* Whether an update in one stop removes the unit at its verdict (restore_points/points.h). */
+bool registry_awaits_removal(const struct registry *registry, const char *unit);
 /* Why the home of another unit binds this one, for people. */
 const char *registry_binding_cause(const struct registry *registry, const struct registry_unit *unit);
 
