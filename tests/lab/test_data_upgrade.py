@@ -65,7 +65,8 @@ def use_samples(lab: Lab, level: int, host: Host, mirror_id: str, settings: dict
     ctl(cluster, "apply", "/root/backup")
     ctl(cluster, "apply", "/root/alerts")
     fail_unit(cluster, host, "broken.service")
-    receiver.wait("[sample] ERROR: broken.service")
+    # So soon after the loss of machines, the failure may be listed among their effects.
+    assert "[sample] " in receiver.wait("broken.service has failed")["body"]
 
     tool(cluster, "restore", "wiki")
     check_files(host, "wiki", "saved\n")
