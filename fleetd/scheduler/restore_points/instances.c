@@ -158,7 +158,7 @@ void point_add_healthy(const struct scheduler *scheduler, const struct registry_
     }
 }
 
-/* A copy that serves has passed its probe. */
+/* Whether a copy is as healthy as before the stop, or has failed, so that waiting does not help. */
 static bool has_come_up(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_unit *instance;
@@ -167,8 +167,12 @@ static bool has_come_up(const struct scheduler *scheduler, const struct registry
         HOST_FOREACH (host, host_index_holders(&scheduler->index, instance->name)) {
             const struct scheduler_report *report = host_report(host, instance->name);
 
-            if (copy_is_current(report, instance, scheduler_generation_on(host, instance)) &&
-                (copy_is_failing(report) || (copy_is_ready(report, instance) && !copy_awaits_probe(report))))
+            if (!copy_is_current(report, instance, scheduler_generation_on(host, instance)))
+                continue;
+            if (copy_is_failing(report))
+                return true;
+            if (copy_is_ready(report, instance) && !copy_awaits_probe(report) &&
+                serves_urls(scheduler, host, instance))
                 return true;
         }
     return false;

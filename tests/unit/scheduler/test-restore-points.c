@@ -785,6 +785,32 @@ static void a_url_that_failed_before_leaves_a_problem_until_it_serves(void **sta
     assert_null(scheduler_problems(w->scheduler, PROBLEM_ROLLOUT_STUCK));
 }
 
+static void the_routes_open_after_a_return_when_the_url_serves(void **state)
+{
+    begin_shop();
+    cluster_sets(w, "service_network", "10.96.0.0/16");
+    release(SITE, SITE_AT(2) PUBLISHED, NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    site_responds(200);
+    release(SITE, SITE_AT(3) PUBLISHED, NULL);
+    reach(POINT_TRYING);
+    pass(STEP_MS);
+    site_responds(200);
+    w->wall_ms = scheduler_wall_ms(w->scheduler);
+    user_returns(true);
+    reach(POINT_EXCHANGING);
+    lab.is_slow_to_start = true;
+    reach(POINT_RESTARTING);
+    pass(STEP_MS);
+    site_responds(500);
+    lab.is_slow_to_start = false;
+    pass(UPDATE_MS);
+    assert_int_equal(point()->phase, POINT_RESTARTING);
+    site_responds(200);
+    assert_int_equal(point()->phase, POINT_ENDED);
+}
+
 /* Each part is an alert. */
 static void failed_data_is_a_warning_without_parts(void **state)
 {
@@ -885,6 +911,7 @@ int main(void)
         TEST(a_point_stays_while_an_unchanged_job_has_failed),
         TEST(the_record_names_the_culprit_and_the_release_that_runs),
         TEST(a_url_that_failed_before_leaves_a_problem_until_it_serves),
+        TEST(the_routes_open_after_a_return_when_the_url_serves),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
