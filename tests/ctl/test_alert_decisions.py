@@ -72,6 +72,11 @@ def test_alerts_find_the_changes(b: Bench) -> None:
         assert found == expected, (settings, lists, found)
 
 
+def test_the_first_alert_counts_a_problem_that_it_reports_after_its_end(b: Bench) -> None:
+    messages = replay(b, {0: {"problems": [fault("run-failed", "a.service")]}, 5: WELL})
+    assert "Open problems: 1." in messages[0][1]["text"], messages
+
+
 def test_alerts_decide_alike_for_other_words(b: Bench) -> None:
     recorded = [json.loads(line) for line in (TOP / "tests/data/problems-14.jsonl").read_text().splitlines()]
     expected = [["began machine-lost", "began voter-away", "happened unit.failed-over"],

@@ -196,7 +196,8 @@ def compare($known; $settings):
     | [$entries[$ended[]] | select(.told != null or .role == "head") | ending] as $endings
     | ($known.isStarted or $beginnings != [] or $entries == {} or ($tells_losses and $losses != [])) as $is_started
     | [(select($is_started and ($known.isStarted | not)) | {state: "started", hostname: $settings.host,
-                                                            open: ([$entries[] | select(.isListed)] | length)}),
+                                                            open: ([($entries[] | select(.isListed) | .problem), $beginnings[] | problem_key]
+                                                                   | unique | length)}),
        ($endings[] | select($entries[problem_key].told != null)), ($beginnings[] | select(.below != "also")),
        ($endings[] | select($entries[problem_key].told == null)), ($losses[] | select($tells_losses) | .change),
        ($beginnings[] | select(.below == "also"))] as $changes
