@@ -440,6 +440,10 @@ int requirements_check(const struct requirements *r, struct err *err)
          "Global cannot be used with `OnDisconnect=stop`: a global unit has a copy on every machine"},
         {r->global && r->update.start_first,
          "Global cannot be used with `UpdateOrder=start-first`: no machine is left for a second instance"},
+        {r->mirror.max_loss_ms > 0 && doubles_state,
+         "`FailoverMaxLossSec=` cannot be used with `UpdateOrder=start-first`, because two copies would use "
+         "the "
+         "data at once: use stop-first, or `SharedState=yes` if they may"},
         {r->stop_ms > 0 && doubles_state,
          "`OnDisconnect=stop` cannot be used with `UpdateOrder=start-first`: start-first runs two copies at "
          "once; add `SharedState=yes` if they may run on one machine"},

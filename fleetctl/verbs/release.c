@@ -86,8 +86,8 @@ static int add_units(struct release *release, const char *arg)
         return ctl_error("Nothing to release: %s has no container with ReleasedBy=; to give a container with "
                          "AutoUpdate= another tag, name it, such as %s",
                          text, marked.items[0]);
-    return ctl_error("Nothing to release: %s %s no container with ReleasedBy=; add ReleasedBy=NAME to its "
-                     "[X-Fleet], and apply it",
+    return ctl_error("Nothing to release: %s %s no container with ReleasedBy=; add an option such as "
+                     "ReleasedBy=ci to its [X-Fleet] or x-fleet, and apply it",
                      text, is_choice ? "has" : "is");
 }
 

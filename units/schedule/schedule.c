@@ -151,8 +151,8 @@ int schedule_check(const struct unit_file *timer, uint64_t now_wall_ms, struct e
 
 /* ---- warnings ---- */
 
-static void warn_of_calendar(const struct unit_option *option, const struct job_surroundings *around,
-                             struct unit_warnings *ret)
+static void warn_of_calendar(const struct unit_file *timer, const struct unit_option *option,
+                             const struct job_surroundings *around, struct unit_warnings *ret)
 {
     struct calendar calendar;
     const char *why;
@@ -177,7 +177,8 @@ static void warn_of_calendar(const struct unit_option *option, const struct job_
                       "that day can be skipped",
                       option->value),
             calendar.zone[0] == '\0'
-                ? xasprintf("write OnCalendar=%s UTC, or choose a time from 04:00 on", option->value)
+                ? notation_format(timer->notation,
+                                  "write `OnCalendar=%s UTC`, or choose a time from 04:00 on", option->value)
                 : xstrdup("write the time in UTC, or choose one from 04:00 on"));
 }
 
@@ -212,7 +213,7 @@ void schedule_warnings_find(const struct unit_file *timer, const struct job_surr
     for (const struct unit_option *o = first; o != NULL; o = timer_next_time(timer, o)) {
         begins = begins || !str_has_prefix(o->name, "OnUnit");
         if (is_calendar(o))
-            warn_of_calendar(o, around, ret);
+            warn_of_calendar(timer, o, around, ret);
     }
     if (first != NULL && !begins)
         unit_warnings_add(ret, first->line,

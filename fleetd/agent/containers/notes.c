@@ -41,9 +41,9 @@ char *container_warning(const struct revision *written)
                       "there: add PrivatePorts=no; or, if the unit has the port now, restart the unit",
                       ports.items[i]));
     for (size_t i = 0; i < paths.count; i++)
-        strlist_take(&parts, xasprintf("its image keeps data in %s, which Podman deletes at each stop: add "
-                                       "Volume=NAME:%s, or Tmpfs=%s",
-                                       paths.items[i], paths.items[i], paths.items[i]));
+        strlist_take(&parts, xasprintf("its image keeps data in %s, which Podman deletes at each stop: mount "
+                                       "a named volume or a tmpfs there",
+                                       paths.items[i]));
     for (size_t i = 0; i < files.count; i++) {
         const char *kind = str_has_suffix(files.items[i], ".network") ? "network" : "volume";
 

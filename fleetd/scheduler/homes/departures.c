@@ -27,7 +27,8 @@ static bool may_start_on_empty_home(const struct scheduler *scheduler, const str
 
 static void add_group(const struct scheduler *scheduler, const char *unit, struct name_set *to)
 {
-    const struct tie_walk walk = {scheduler->registry, TIES_FIRST_PLACEMENT, .source = planned_ties(scheduler_plan(scheduler))};
+    const struct tie_walk walk = {scheduler->registry, TIES_FIRST_PLACEMENT,
+                                  .source = planned_ties(scheduler_plan(scheduler))};
     _cleanup_(name_set_done) struct name_set group = {0};
 
     name_set_add(&group, unit);

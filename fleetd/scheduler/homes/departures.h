@@ -12,7 +12,8 @@
 /* A machine that neither removes nor starts the unit must not hold up the decisions about other units. */
 #define DEPARTURE_MAX_MS 10000u
 
-/* Call this for each unit that a decision is about to move. If it must wait, it is added to 'held', with its co-located units. */
+/* Call this for each unit that a decision is about to move. If it must wait, it is added to 'held', with its
+ * co-located units. */
 void departures_review(struct scheduler *scheduler, const char *name, struct name_set *held);
 /* Ends each departure that this decision has not reviewed. */
 void departures_end_decision(struct scheduler *scheduler);

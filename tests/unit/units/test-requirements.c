@@ -631,6 +631,7 @@ static void test_mirror_refusals(void **state)
         {MIRROR("FailoverDelaySec=0\n"), "needs FailoverMaxLossSec="},
         {MIRROR("MirrorIntervalSec=\nFailoverMaxLossSec=1min\n"), "needs a mirror"},
         {MIRROR("FailoverMaxLossSec=1min\nOnDisconnect=keep\n"), "two copies would write"},
+        {MIRROR("FailoverMaxLossSec=1min\nUpdateOrder=start-first\n"), "FailoverMaxLossSec= cannot be used"},
         {MIRROR("Global=yes\n"), "cannot be used with Global="},
         {MIRROR("MachineID=alpha\n"), "cannot be used with MachineID="},
         {MIRROR("Sticky=no\n"), "cannot be used with Sticky=no"},
