@@ -3,11 +3,8 @@
 
 #include "fleetd/scheduler/homes/departures.h"
 
-#include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/scheduler/jobs/jobs.h"
-#include "fleetd/scheduler/placement/plan.h"
-#include "fleetd/scheduler/placement/planned_ties.h"
 
 struct departure {
     uint64_t until_ms; /* The leader waits no longer for the machine. */
@@ -25,26 +22,14 @@ static bool may_start_on_empty_home(const struct scheduler *scheduler, const str
            registry_is_sticky(scheduler->registry, unit->requirements);
 }
 
-static void add_group(const struct scheduler *scheduler, const char *unit, struct name_set *to)
-{
-    const struct tie_walk walk = {scheduler->registry, TIES_FIRST_PLACEMENT,
-                                  .source = planned_ties(scheduler_plan(scheduler))};
-    _cleanup_(name_set_done) struct name_set group = {0};
-
-    name_set_add(&group, unit);
-    ties_walk(&walk, &group);
-    NAME_SET_FOREACH (member, &group)
-        name_set_add(to, member->name);
-}
-
-void departures_review(struct scheduler *scheduler, const char *name, struct name_set *held)
+bool departures_review(struct scheduler *scheduler, const char *name)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct host *host = host_find(scheduler->hosts, unit->target);
     struct departure *departure;
 
     if (host == NULL || host->removed || !may_start_on_empty_home(scheduler, unit))
-        return;
+        return false;
     departure = NAME_MAP_ENSURE(&scheduler->placing.departures, unit->name, struct departure);
     departure->is_reviewed = true;
     if (departure->until_ms == 0) {
@@ -52,9 +37,9 @@ void departures_review(struct scheduler *scheduler, const char *name, struct nam
         scheduler_mark(scheduler, unit->name);
     }
     if (!host_may_have(host, unit->name) || scheduler->now_ms >= departure->until_ms)
-        return;
-    add_group(scheduler, unit->name, held);
+        return false;
     scheduler->placing.updates_due_ms = earlier_ms(scheduler->placing.updates_due_ms, departure->until_ms);
+    return true;
 }
 
 void departures_end_decision(struct scheduler *scheduler)

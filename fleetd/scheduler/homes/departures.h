@@ -9,12 +9,12 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* A machine that neither removes nor starts the unit must not hold up the decisions about other units. */
-#define DEPARTURE_MAX_MS 10000u
+/* By then the machine has got the removal, and has reported any start. A slow one must not hold up the
+ * decisions about other units. */
+#define DEPARTURE_MAX_MS 2000u
 
-/* Call this for each unit that a decision is about to move. If it must wait, it is added to 'held', with its
- * co-located units. */
-void departures_review(struct scheduler *scheduler, const char *name, struct name_set *held);
+/* Call this for each unit that a decision is about to move. Returns whether the decision must wait. */
+bool departures_review(struct scheduler *scheduler, const char *name);
 /* Ends each departure that this decision has not reviewed. */
 void departures_end_decision(struct scheduler *scheduler);
 void departures_forget(struct scheduler *scheduler);

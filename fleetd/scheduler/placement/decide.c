@@ -160,24 +160,36 @@ static bool is_due(const struct scheduler *scheduler, const struct drain *drain,
     return drain->leaves[index] && scheduler_move_wait(scheduler, drain->plan->changes[index].unit) == NULL;
 }
 
+/* The changes of a plan depend on each other, so all wait for a departure (homes/departures.h). 'drain' is
+ * NULL for those that are no planned moves. */
+static bool awaits_departure(struct scheduler *scheduler, const struct drain *drain)
+{
+    const struct plan *plan = drain != NULL ? drain->plan : scheduler_plan(scheduler);
+    bool waits = false;
+
+    for (size_t i = 0; i < plan->change_count; i++)
+        if ((drain == NULL || is_due(scheduler, drain, i)) &&
+            departures_review(scheduler, plan->changes[i].unit))
+            waits = true;
+    return waits;
+}
+
 static bool add_planned_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
     const struct drain *drain = scheduler_drain(scheduler);
-    _cleanup_(name_set_done) struct name_set held = {0};
 
     if (!scheduler_spend_budget(scheduler, drain)) {
         scheduler_drain_is_stuck(scheduler);
         return true;
     }
-    for (size_t i = 0; i < drain->plan->change_count; i++)
-        if (is_due(scheduler, drain, i))
-            departures_review(scheduler, drain->plan->changes[i].unit, &held);
+    if (awaits_departure(scheduler, drain))
+        return true;
     for (size_t i = 0; i < drain->plan->change_count; i++) {
         const struct plan_change *change = &drain->plan->changes[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
         _cleanup_(freep) char *reason = NULL;
 
-        if (!is_due(scheduler, drain, i) || name_set_has(&held, unit->name))
+        if (!is_due(scheduler, drain, i))
             continue;
         reason = scheduler_leave_reason(scheduler, unit, change);
         if (add_move(scheduler, schedule, unit, change->to, reason,
@@ -215,8 +227,6 @@ static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
     _cleanup_(name_set_done) struct name_set early = {0}, held = {0};
 
     scheduler_find_early_users(scheduler, plan, &early);
-    for (size_t i = 0; i < plan->change_count; i++)
-        departures_review(scheduler, plan->changes[i].unit, &held);
     for (size_t i = 0; i < plan->change_count; i++) {
         if (name_set_has(&early, plan->changes[i].unit) || (is_growing && plan->changes[i].from == NULL))
             continue;
@@ -465,11 +475,12 @@ static void decide(struct scheduler *scheduler, struct effects *out)
     struct schedule schedule = {.body = FLEET__SCHEDULE__INIT};
 
     mark_rechecked(scheduler);
+    if (awaits_departure(scheduler, NULL))
+        return;
     if (add_moves(scheduler, &schedule) && add_external(scheduler, &schedule)) {
         add_own_move(scheduler, &schedule);
         add_updates(scheduler, &schedule);
     }
-    departures_end_decision(scheduler);
     if (scheduler_plan(scheduler)->incomplete)
         continue_plan(scheduler, &schedule);
     if (schedule.body.n_placements == 0) {
@@ -577,6 +588,7 @@ void scheduler_decide(struct scheduler *scheduler, struct effects *out)
     if (may_decide(scheduler) && scheduler->now_ms >= decision_due_ms(scheduler)) {
         scheduler->placing.wanted = false;
         decide(scheduler, out);
+        departures_end_decision(scheduler);
     }
 }
 
