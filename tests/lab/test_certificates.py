@@ -189,7 +189,7 @@ def test_a_rotation_waits_for_who_is_away(cluster: Cluster) -> None:
     four.systemctl("stop", "fleetd")
     waiting = cluster.ctl(one, "rotate-authority", "--deadline=4s", check=False)
     assert waiting.returncode == 1 and "until all machines trust the new CA" in waiting.stderr, waiting
-    assert f"({four.name}, stopped)" in waiting.stderr, waiting
+    assert f"{four.name} (stopped)" in waiting.stderr, waiting
     assert "is being rotated already" in cluster.ctl(two, "rotate-authority", check=False).stderr
     assert [roots_of(host) for host in (one, two, three)] == [2, 2, 2]
     four.systemctl("start", "fleetd")
