@@ -346,17 +346,19 @@ struct registry_home *registry_home_set(struct registry *registry, const char *n
     const struct registry_machine *machine = registry_machine(registry, machine_id);
     const struct registry_unit *unit = registry_unit(registry, name);
     struct registry_home *home = find(registry, name);
+    const bool has_just_come = home == NULL && unit != NULL && unit->token == registry->version;
     _cleanup_(strlist_done) struct strlist data = {0};
 
     if (home == NULL) {
         home = NEW0(struct registry_home);
-        if (registry->level >= FEATURE_LEVEL_DATA && unit != NULL && unit->token == registry->version)
-            home->stage = HOME_NEW; /* The unit has only just come to the machine. */
+        if (registry->level >= FEATURE_LEVEL_DATA && has_just_come)
+            home->stage = HOME_NEW;
         home->unit = xstrdup(name);
         put_in(registry, home);
     } else if (!streq(home->machine_id, machine_id)) {
         note_departure(registry, home);
     }
+    home->is_by_placement = has_just_come && registry->level >= FEATURE_LEVEL_POINTS;
     registry_copy_id(home->machine_id, machine_id);
     registry_set_string(&home->hostname, machine != NULL ? machine->hostname : "");
     strlist_copy(&data, &home->data);
@@ -443,8 +445,8 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
     }
 }
 
-/* The home on another machine that is known to have data of the unit, while 'own' is not; or NULL. If 'own'
- * is used and newer, a user may have chosen it. */
+/* The home on another machine that is known to have data of the unit, while 'own' is not; or NULL. A newer
+ * 'own' stands if a user may have chosen it. */
 static const struct registry_home *find_proven(const struct registry *registry,
                                                const struct registry_unit *unit,
                                                const struct registry_home *own)
@@ -456,7 +458,7 @@ static const struct registry_home *find_proven(const struct registry *registry,
 
         if (place.binds && !streq(place.home->machine_id, own->machine_id) &&
             strlist_has(&place.home->directories, own->data.items[i]) &&
-            (own->stage == HOME_NEW || own->since < place.home->since))
+            (own->stage == HOME_NEW || own->is_by_placement || own->since < place.home->since))
             return place.home;
     }
     return NULL;
@@ -523,6 +525,7 @@ void registry_write_homes(const struct registry *registry, struct snapshot_write
         message.data = home->data.items;
         message.n_data = home->data.count;
         message.stage = home->stage;
+        message.is_by_placement = home->is_by_placement;
         message.backup_version = home->backup_version;
         message.rival_id = (char *)home->rival_id;
         message.rival_cause = home->rival_cause;
@@ -547,6 +550,7 @@ int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord
     home->left_by = message->left_by[0] != '\0' ? xstrdup(message->left_by) : NULL;
     home->since = message->since;
     home->stage = (enum home_stage)message->stage;
+    home->is_by_placement = message->is_by_placement;
     home->backup_version = message->backup_version;
     registry_copy_id(home->rival_id, message->rival_id);
     home->rival_cause = (enum rival_cause)message->rival_cause;

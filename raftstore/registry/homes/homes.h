@@ -47,6 +47,7 @@ struct registry_home {
     uint64_t since;      /* The registry's version when it became the home. */
     struct strlist data; /* The names of all data that the unit may have written there (data.h). */
     enum home_stage stage;
+    bool is_by_placement;    /* No user has chosen it. Below FEATURE_LEVEL_POINTS, that is not recorded. */
     uint64_t backup_version; /* It is from a backup of this version, and not verified yet; or 0. */
     /* This machine may have newer data, so a user must choose; "": none; 'machine_id': an unknown one. */
     char rival_id[MACHINE_ID_SIZE];

@@ -845,6 +845,26 @@ static void test_no_unit_returns_to_a_home_that_may_be_empty(void **state)
     }
 }
 
+static void test_a_start_that_was_only_begun_proves_no_home(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    user_submits(&w, PG, STICKY "Conflicts=" DB "\n", LAUNCHED);
+    reports_sub(&w, "b", PG, "activating", "start");
+    user_destroys(&w, PG);
+    user_destroys(&w, DB);
+    lets_go(&w, "b", PG);
+    lets_go(&w, "a", DB);
+    assert_int_equal(registry_recorded_home(w.registry, PG)->stage, HOME_USED);
+    user_submits(&w, PG, STICKY, LAUNCHED);
+    assert_false(is_assigned(&w, "b", PG));
+    assert_reason(&w, PG, "may never have had the data, which another unit has written on host-a");
+    user_moves(&w, PG, "b");
+    assert_true(is_assigned(&w, "b", PG));
+    world_done(&w);
+}
+
 static void test_a_volume_in_the_arguments_outranks_start_first(void **state)
 {
     struct world w;
@@ -1217,6 +1237,7 @@ int main(void)
         cmocka_unit_test(test_a_new_leader_knows_the_data_of_a_lost_machine),
         cmocka_unit_test(test_a_machine_stores_few_uses_and_only_once),
         cmocka_unit_test(test_no_unit_returns_to_a_home_that_may_be_empty),
+        cmocka_unit_test(test_a_start_that_was_only_begun_proves_no_home),
         cmocka_unit_test(test_a_volume_in_the_arguments_outranks_start_first),
         cmocka_unit_test(test_a_group_meets_the_writer_of_new_data),
         cmocka_unit_test(test_a_search_does_not_visit_all_owners),
