@@ -11,13 +11,24 @@
 #include "raftstore/registry/replicas.h"
 #include "units/credentials/missing.h"
 
+static bool other_revision_uses(const struct registry_unit *unit, const struct registry_content *content,
+                                const char *name)
+{
+    return content != unit->content &&
+           credential_uses_have(&registry_requirements(unit, content)->credentials, name);
+}
+
+/* A copy that a rollout holds back may stay, as after a rollback. */
 bool credential_is_used_by(const struct registry_unit *unit, const char *name)
 {
-    const struct registry_content *wanted = registry_wanted_content(unit);
-
+    for (const struct registry_copy *copy = registry_is_held_back(unit, "") ? registry_first_copy(unit)
+                                                                            : NULL;
+         copy != NULL; copy = registry_next_copy(copy))
+        if (copy->role == COPY_HELD_BACK && copy->content != NULL &&
+            other_revision_uses(unit, copy->content, name))
+            return true;
     return credential_uses_have(&unit->requirements->credentials, name) ||
-           (wanted != unit->content &&
-            credential_uses_have(&registry_requirements(unit, wanted)->credentials, name));
+           other_revision_uses(unit, registry_wanted_content(unit), name);
 }
 
 void credential_add_users(const struct registry *registry, const char *name, struct strlist *ret)

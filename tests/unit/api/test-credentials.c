@@ -318,6 +318,19 @@ static void test_a_new_value_continues_no_paused_rollout(void **state)
     set(world, "db", "two", ",\"noRestart\":true");
 }
 
+static void test_a_held_back_copy_uses_its_credential(void **state)
+{
+    struct world *world = *state;
+
+    set(world, "db", "one", "");
+    apply(world, "all.service", USES("db") FLEET("Global", "true"));
+    rollout_step(world, "all.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE);
+    apply(world, "all.service", SERVICE("Nice", "1") FLEET("Global", "true"));
+    rollout_step(world, "all.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    set_as(world, PKI_ROLE_ADMIN, "db", "two", "");
+    assert_error(world, 409, "the rollout of unit all.service is paused");
+}
+
 /* ---- names that the cluster does not have ---- */
 
 static void hosts_answer(struct world *world, const char *first, const char *second)
@@ -849,6 +862,7 @@ int main(void)
         CASE(test_only_new),
         CASE(test_no_restart),
         CASE(test_a_new_value_continues_no_paused_rollout),
+        CASE(test_a_held_back_copy_uses_its_credential),
         CASE(test_unknown_credentials),
         CASE(test_each_replica_has_its_credential),
         CASE(test_removal),
