@@ -240,6 +240,17 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     return result;
 }
 
+/* An earlier assignment of the revision may have started the unit meanwhile, with other values. */
+static bool is_outdated(const struct preparation *p, const void *state)
+{
+    _cleanup_(offer_done) struct offer offer = {.directory = p->agent->credentials_directory};
+
+    if (!has_revision(p) || !goes_on(p))
+        return false;
+    written_unit_select(&p->unit->written->tokens, GRANT_STEP ":", &offer.present);
+    return has_all_files(&offer) && !strlist_has_same(&offer.present, state);
+}
+
 static void write_lines(const struct preparation *p, const void *state, struct written_unit *unit)
 {
     grant_write(state, &p->requirements->credentials, p->agent->credentials_directory, unit);
@@ -277,6 +288,7 @@ const struct prepare_step prepare_credentials_step = {
     .name = GRANT_STEP,
     .applies = applies,
     .prepare = prepare,
+    .is_outdated = is_outdated,
     .release = release,
     .write = write_lines,
     .collect = collect,

@@ -209,6 +209,18 @@ void preparation_renew(struct preparation *p, const Fleet__ShareUnit *wanted, bo
     prepare_mark_unreported(p);
 }
 
+bool preparation_redo_outdated(struct preparation *p)
+{
+    const struct prepare_step *step;
+
+    for (size_t i = 0; (step = prepare_step_at(i)) != NULL; i++)
+        if (p->states[i] != NULL && step->is_outdated != NULL && step->is_outdated(p, p->states[i])) {
+            rewind_steps(p);
+            return true;
+        }
+    return false;
+}
+
 void preparation_free(struct preparation *p)
 {
     struct agent *agent = p->agent;

@@ -23,5 +23,8 @@ void preparation_free(struct preparation *p);
  * a new request, so that failure does not count any more. */
 void preparation_renew(struct preparation *p, const Fleet__ShareUnit *wanted, bool is_new);
 
+/* Runs the steps again if the result of one is outdated, and returns whether it is. All must be done. */
+bool preparation_redo_outdated(struct preparation *p);
+
 /* Does what is due. Returns when more is due at the latest; UINT64_MAX: never. */
 uint64_t preparation_advance(struct preparation *p);

@@ -371,7 +371,7 @@ bool prepare_advance(struct agent *agent, prepare_apply *apply)
         uv_timer_start(&agent->prepare.timer, on_timer, next_ms > now_ms ? next_ms - now_ms : 0, 0);
     prepare_review_ties(agent);
     DL_FOREACH_SAFE (agent->prepare.all, p, next) {
-        if (!is_ready(p))
+        if (!is_ready(p) || preparation_redo_outdated(p))
             continue;
         agent->batch += !released;
         released = true;

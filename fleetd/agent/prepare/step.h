@@ -82,6 +82,9 @@ struct prepare_step {
     /* The following members may be NULL. */
     /* Begins or continues the work. '*state' belongs to the step, and is NULL at first. */
     enum prepare_result (*prepare)(struct preparation *p, void **state);
+    /* Whether the unit has changed during the later steps, so that prepare() would now have another result.
+     */
+    bool (*is_outdated)(const struct preparation *p, const void *state);
     /* Cancels what is under way, and frees a state that is not NULL. Also called when fleetd ends. */
     void (*release)(struct preparation *p, void *state);
     /* Adds the step's part to the unit file, after prepare() is done. */

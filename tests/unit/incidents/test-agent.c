@@ -2,7 +2,9 @@
 /* Incidents in which a host's fleetd is killed, or its disk is full, while a unit changes. */
 #include <config.h>
 
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/scheduler.h"
+#include "raftstore/registry/credentials.h"
 #include "tests/sim/sim-systemd.h"
 #include "tests/unit/support/incident.h"
 
@@ -124,6 +126,28 @@ static void an_interrupted_restart_brings_the_new_credential(unsigned variant)
     assert_true(str_has_suffix(process_on(3, X)->credentials.items[0], "new"));
 }
 
+/* The value arrives between the assignment of a revision and its start. A variant sets it a little later. */
+static void a_value_during_an_update_is_not_reported_early(unsigned variant)
+{
+    const struct registry_credential *credential;
+    bool is_old;
+
+    set_credential("key", "old");
+    running(CONTAINER("x") "Secret=key\n" ON_3);
+    apply(X, CONTAINER("x") "Secret=key\nEnvironment=A=1\n" ON_3);
+    for (unsigned ms = 0; ms < REST_MS && strstr(registry_unit(sim_truth(), X)->content->text, "A=1") == NULL;
+         ms++)
+        pass(1);
+    pass(UINT64_C(5) * variant);
+    set_credential_for_later("key", "new");
+    pass(REST_MS);
+    credential = registry_credential(sim_truth(), "key");
+    is_old = str_has_suffix(process_on(3, X)->credentials.items[0], "old");
+    assert_int_equal(scheduler_lacks_value(sim_leader()->scheduler, sim_truth(),
+                                           registry_unit(sim_truth(), X), credential),
+                     is_old);
+}
+
 /* With the older drop-in, the success would be recorded for the older revision, and the job would run again.
  * Every second write to a full disk fails. */
 static void a_full_disk_leaves_a_job_no_older_dropin(unsigned variant)
@@ -227,6 +251,7 @@ int main(void)
         INCIDENT(a_unit_that_leaves_takes_its_queued_start_along, 4),
         INCIDENT(a_timer_waits_for_the_link_of_its_service, 2),
         INCIDENT(a_further_revision_hides_no_due_restart, 12),
+        INCIDENT(a_value_during_an_update_is_not_reported_early, 24),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -92,13 +92,23 @@ void restart(const char *unit, bool at_once)
             json_pack("{s:[{s:s, s:b}], s:b}", "units", "name", unit, "restart", true, "allAtOnce", at_once));
 }
 
-void set_credential(const char *name, const char *value)
+static void put_credential(const char *name, const char *value, bool restarts)
 {
     _cleanup_(freep) char *path = xasprintf("credentials/%s", name),
                           *marked = xasprintf(VALUE_PREFIX "%s", value),
                           *text = base64_from_bytes(marked, strlen(marked));
 
-    request("PUT", path, json_pack("{s:s}", "value", text));
+    request("PUT", path, json_pack("{s:s, s:b}", "value", text, "noRestart", !restarts));
+}
+
+void set_credential(const char *name, const char *value)
+{
+    put_credential(name, value, true);
+}
+
+void set_credential_for_later(const char *name, const char *value)
+{
+    put_credential(name, value, false);
 }
 
 void set_availability(unsigned host, const char *availability)

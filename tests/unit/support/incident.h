@@ -51,6 +51,7 @@ void apply_at_once(const char *unit, const char *text);
 void set_desired(const char *unit, const char *desired);
 void restart(const char *unit, bool at_once);
 void set_credential(const char *name, const char *value);
+void set_credential_for_later(const char *name, const char *value); /* It restarts nothing. */
 void set_availability(unsigned host, const char *availability);
 void allow_only(const char *hosts); /* "13": cordons all machines but h01 and h03. */
 
