@@ -102,6 +102,29 @@ static int try_machine(const struct scheduler *scheduler, const struct move_grou
     return registry_check_target(scheduler->registry, group, machine_id, why);
 }
 
+const struct registry_unit *mirror_other_owner(const struct registry *registry, const char *unit,
+                                               const struct move_group *group)
+{
+    const struct registry_home *home = registry_recorded_home(registry, unit);
+
+    for (const struct registry_move *mirror = registry_mirrors(registry); mirror != NULL && home != NULL;
+         mirror = mirror->next) {
+        _cleanup_(move_group_done) struct move_group other = {0};
+        const struct registry_unit *owner;
+
+        if (mirror->phase != MOVE_MIRRORING || strlist_has(&mirror->group.units, unit) ||
+            !mirror_has_data(mirror, home->machine_id, &group->directories))
+            continue;
+        owner = mirror_owner(registry, mirror);
+        if (owner == NULL || strlist_has(&group->units, owner->name) ||
+            move_group_find(registry, owner->name, &other, &(struct err){0}) < 0)
+            continue;
+        if (!strlist_has(&other.units, unit) && state_overlaps(&other.directories, &group->directories))
+            return owner;
+    }
+    return NULL;
+}
+
 /* NULL: no machine but 'except' can take the mirror. One that could not run the units comes last, and one
  * with a low disk late. The data of a trusted machine goes to another trusted one, whatever zone the others
  * claim. */
@@ -115,10 +138,19 @@ static const char *choose(const struct scheduler *scheduler, const char *unit, c
     size_t count, mirror_count = 0;
     const struct registry_machine *const *machines = registry_machines(registry, &count), *home;
     uint64_t least = UINT64_MAX;
+    const struct registry_unit *other;
     const char *best = NULL;
 
     if (move_group_find(registry, unit, &group, err) < 0)
         return NULL;
+    other = mirror_other_owner(registry, unit, &group);
+    if (other != NULL) {
+        (void)err_set(err, -EBUSY,
+                      "%s has the mirror of the same data, and the two cannot move together: give each its "
+                      "own data, or remove MirrorIntervalSec= from one",
+                      other->name);
+        return NULL;
+    }
     home = registry_machine(registry, registry_recorded_home(registry, unit)->machine_id);
     if (home == NULL) {
         (void)err_set(err, -EBUSY, "its home was removed");

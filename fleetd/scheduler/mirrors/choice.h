@@ -9,6 +9,11 @@ bool mirror_propose(struct scheduler *scheduler, Fleet__ChangeMove body, struct 
 bool mirror_propose_machine(struct scheduler *scheduler, const char *unit, const char *machine_id,
                             const char *reason, struct effects *out);
 
+/* Data has one mirror. Returns the unit that has it for data of this group, if neither is in the other's
+ * group; or NULL. */
+const struct registry_unit *mirror_other_owner(const struct registry *registry, const char *unit,
+                                               const struct move_group *group);
+
 /* Finds mirrors for the units that have none. */
 void mirror_review_wishes(struct scheduler *scheduler, struct effects *out);
 

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/mirrors/choice.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/state.h"
 #include "fleetd/scheduler/mirrors/tag.h"
@@ -488,7 +489,7 @@ static const char *check_mirrored(const struct registry_unit *unit, const struct
         return UNLIKE("the leader neither confirms nor ends the problem of the mirror of %s", unit->name);
     for (unsigned i = 0; i < swarm.host_count; i++)
         has_machine = has_machine || can_run(group, &sim.hosts[i]);
-    if (!has_machine || !is_verified(group))
+    if (!has_machine || !is_verified(group) || mirror_other_owner(sim_truth(), unit->name, group) != NULL)
         return is_current || has_problem(unit->name, PROBLEM_MIRROR_BEHIND)
                    ? NULL
                    : UNLIKE("%s has no current mirror, and no problem", unit->name);

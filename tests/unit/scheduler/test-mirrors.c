@@ -952,6 +952,19 @@ static void test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group(voi
     assert_string_equal(move_unit(registry_move(w->registry, shared)), "files.service");
 }
 
+static void test_two_groups_do_not_take_turns_with_one_mirror(void **state)
+{
+    begin(MANUAL);
+    user_submits(w, DB, MANUAL "Scheduler=packer\n", LAUNCHED);
+    user_submits(w, "twin.service", MANUAL "Scheduler=packer\n", LAUNCHED);
+    packer_places(w, registry_version(w->registry), "twin.service", "host-a");
+    for (unsigned i = 0; i < 120; i++) {
+        pass(1000);
+        assert_non_null(registry_mirror_of(w->registry, DB));
+    }
+    assert_piece(problem(PROBLEM_MIRROR_BEHIND), "db.service has the mirror of the same data");
+}
+
 /* DB has stopped, and its verdict would let the other unit run twice. */
 static void test_a_takeover_judges_the_writers_of_the_part_that_moves(void **state)
 {
@@ -1065,6 +1078,7 @@ int main(void)
         TEST(test_a_shared_copy_stays_for_a_part_that_gets_no_mirror),
         TEST(test_no_replaced_copy_stays_for_data_that_has_a_mirror),
         TEST(test_a_failover_keeps_the_copy_of_a_unit_that_has_left_the_group),
+        TEST(test_two_groups_do_not_take_turns_with_one_mirror),
         TEST(test_a_takeover_judges_the_writers_of_the_part_that_moves),
         TEST(test_a_new_leader_does_not_deny_the_copy_of_a_lost_mirror),
         TEST(test_a_reboot_waits_for_a_round),
