@@ -126,7 +126,8 @@ def test_no_edit_loses_data_without_the_users_word(cluster: Cluster) -> None:
 
     running = project.containers()
     services["pg"]["volumes"].append("/srv/absent:/more:ro")
-    project.run(f"{APPLY} prod.yaml", 1, "/srv/absent': No such file")
+    project.run(f"{APPLY} prod.yaml", 1, "it gains access to its machine by /srv/absent")
+    project.run(f"{APPLY} prod.yaml --force", 1, "/srv/absent': No such file")
     assert project.containers() == running
 
 
