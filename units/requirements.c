@@ -418,7 +418,8 @@ static int refuse(const struct requirements *r, const char *marked, struct err *
     return err_set(err, -EINVAL, "%s", text);
 }
 
-int requirements_check(const struct requirements *r, struct err *err)
+/* The marked text of the first pair of options that exclude each other; NULL: there is none. */
+static const char *find_contradiction(const struct requirements *r)
 {
     const bool peers = r->machine_of.count > 0, conflicts = r->conflicts.count > 0,
                replaces = r->replaces.count > 0,
@@ -466,6 +467,16 @@ int requirements_check(const struct requirements *r, struct err *err)
          "without the data: use stop-first, `SharedState=yes` if two copies may use the volume at once, or "
          "`Sticky=no` if the volume is a cache"},
     };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
+        if (rules[i].refused)
+            return rules[i].text;
+    return NULL;
+}
+
+int requirements_check(const struct requirements *r, struct err *err)
+{
+    const char *contradiction = find_contradiction(r);
     int code;
 
     if (r->too_large)
@@ -481,9 +492,8 @@ int requirements_check(const struct requirements *r, struct err *err)
         code = mirror_check(r, err) ?: point_rules_check(r, err);
     if (code < 0)
         return code;
-    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
-        if (rules[i].refused)
-            return refuse(r, rules[i].text, err);
+    if (contradiction != NULL)
+        return refuse(r, contradiction, err);
     if (r->error_count > 0)
         return err_set(err, -EINVAL, "%s", r->errors[0].text);
     if (r->health.unfit != NULL)
