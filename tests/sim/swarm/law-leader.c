@@ -107,6 +107,9 @@ static bool is_something_due(void)
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count);
 
+    /* A leader rebalances a unit again after a day. */
+    if (rebalances && sim_leader()->scheduler->own_moves.units.count > 0)
+        return true;
     for (size_t i = 0; i < count; i++) {
         const struct requirements *rules = units[i]->requirements;
         const bool is_retried = (rules->job.run_once && units[i]->desired == UNIT_STATE_LAUNCHED) ||
