@@ -811,6 +811,32 @@ static void the_routes_open_after_a_return_when_the_url_serves(void **state)
     assert_int_equal(point()->phase, POINT_ENDED);
 }
 
+/* The open port is a leak, so the release stays as failed. */
+static void no_unit_goes_back_by_itself_after_its_point_has_ended(void **state)
+{
+    Fleet__ChangePoint body = FLEET__CHANGE_POINT__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    begin_shop();
+    release(DB, MANUAL "UpdateWatchSec=1h\nUpdateOnFailure=rollback\n" NUMBER(2), SITE,
+            SITE_AT(2) "Announce=80\n", NULL);
+    web_fails();
+    reach(POINT_KEPT);
+    assert_int_equal(point()->outcome, POINT_FAILED);
+    body.id = point()->id;
+    body.from = POINT_KEPT;
+    body.to = POINT_ENDED;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_POINT;
+    command.change_point = &body;
+    applies(w, &command);
+    pass(5000);
+    lab.is_slow_to_start = true;
+    fails(w, placed_on(w, DB), DB, "exit-code");
+    pass(UPDATE_MS);
+    assert_piece(registry_unit(w->registry, DB)->content->text, "VERSION=2");
+    assert_piece(registry_rollout(registry_unit(w->registry, DB))->reason, "the restore point has ended");
+}
+
 /* Each part is an alert. */
 static void failed_data_is_a_warning_without_parts(void **state)
 {
@@ -912,6 +938,7 @@ int main(void)
         TEST(the_record_names_the_culprit_and_the_release_that_runs),
         TEST(a_url_that_failed_before_leaves_a_problem_until_it_serves),
         TEST(the_routes_open_after_a_return_when_the_url_serves),
+        TEST(no_unit_goes_back_by_itself_after_its_point_has_ended),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
