@@ -247,8 +247,9 @@ def check_failover(site: Site) -> None:
     home = site.home()
     [mirror] = [host for host in site.cluster.hosts[1:] if host is not home]
     for host in (home, mirror):
-        wait_until(lambda: podman(host, "images", "--quiet", "--no-trunc"), 180, f"only the new image on {host.name}",
-                   accept=lambda listed: ids[1] in listed and ids[0] not in listed)
+        wait_until(lambda: podman(host, "images", "--quiet", "--no-trunc"), 180, f"the new image on {host.name}",
+                   accept=lambda listed: ids[1] in listed)
+    assert ids[0] in podman(home, "images", "--quiet", "--no-trunc"), "a rollback needs the earlier image"
     home.power_cut()
     wait_until(lambda: inside(mirror, site.unit, "cat /page") == "two", 180, "the failover")
 
