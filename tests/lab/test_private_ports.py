@@ -425,7 +425,7 @@ def test_a_list_of_10000_machines_outlasts_a_flush(cluster: Cluster) -> None:
 
 def check_firewall(cluster: Cluster, language: str, command: Sequence[str]) -> None:
     one, two, _, outsider = cluster.lab.hosts
-    section = GUIDE.read_text().partition("\n## A firewall for three servers\n")[2].partition("\n## ")[0]
+    section = GUIDE.read_text().partition("\n## A firewall for three servers\n")[2].partition("\n### iptables\n")[0]
     [rules] = re.findall(rf"^```{language}\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     for host in cluster.hosts:
         install_names(host, cluster.build)
