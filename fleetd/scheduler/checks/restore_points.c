@@ -343,24 +343,8 @@ int check_open_point(struct unit_changes *changes, struct unit_change *change, s
     return err_set(err, -EBUSY, POINT_IS_BUSY, name, name);
 }
 
-/* The restore point has ended, so the data cannot return. Only a user can still choose the old revision. */
-static int check_without_point(struct unit_changes *changes, struct unit_change *change, struct err *err)
-{
-    struct err why = {0};
-
-    if (!registry_precedes_migration(changes->registry, change->before, change->back_to))
-        return 0;
-    (void)err_set(&why, -EBUSY,
-                  "revision %u would run on data that a later release may have migrated, and the restore "
-                  "point has ended",
-                  change->back_to->number);
-    if (changes->way == WAY_AUTOMATIC)
-        return err_set(err, -EBUSY, "%s", why.text);
-    change_warn(change, "%s", why.text);
-    return 0;
-}
-
-/* After a healthy release, the user may know that it has migrated nothing. */
+/* After a healthy release, the user may know that it has migrated nothing. After the end of the restore
+ * point, the data cannot return, so a user may choose the old revision in any case. */
 int check_migrated_data(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
     const struct registry_point *point;
@@ -369,14 +353,20 @@ int check_migrated_data(struct unit_changes *changes, struct unit_change *change
     if (change->back_to == NULL || changes->returns_data)
         return 0;
     point = registry_crossed_point(changes->registry, change->before, change->back_to);
-    if (point == NULL)
-        return check_without_point(changes, change, err);
-    (void)err_set(&why, -EBUSY,
-                  "revision %u would run on data that release %u may have migrated; to take the data back, "
-                  "too, run: fleetctl rollback --with-state %s/",
-                  change->back_to->number, point->release,
-                  point_application_name(changes->registry, point->set));
-    if (point->outcome == POINT_FAILED || changes->way == WAY_AUTOMATIC)
+    if (point != NULL)
+        (void)err_set(
+            &why, -EBUSY,
+            "revision %u would run on data that release %u may have migrated; to take the data back, "
+            "too, run: fleetctl rollback --with-state %s/",
+            change->back_to->number, point->release, point_application_name(changes->registry, point->set));
+    else if (registry_precedes_migration(changes->registry, change->before, change->back_to))
+        (void)err_set(&why, -EBUSY,
+                      "revision %u would run on data that a later release may have migrated, and the restore "
+                      "point has ended",
+                      change->back_to->number);
+    else
+        return 0;
+    if (changes->way == WAY_AUTOMATIC || (point != NULL && point->outcome == POINT_FAILED))
         return err_set(err, -EBUSY, "%s", why.text);
     change_warn(change, "%s", why.text);
     return 0;
