@@ -109,7 +109,7 @@ static void forget_ended(struct registry *registry, uint64_t set)
 
     DL_FOREACH_SAFE (registry->points, point, next)
         if (point->set == set && point->phase == POINT_ENDED && point->part_count == 0 &&
-            !explains_release(registry, point))
+            !explains_release(registry, point) && !points_guards_history(registry, point))
             points_forget(registry, point);
 }
 

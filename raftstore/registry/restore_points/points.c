@@ -305,6 +305,37 @@ bool registry_precedes_migration(const struct registry *registry, const struct r
     return false;
 }
 
+static bool has_changed(const struct registry_point *point, const char *unit)
+{
+    const struct point_unit *entry = name_map_get(&point->units, unit);
+
+    return entry != NULL && entry->is_changed;
+}
+
+/* The outcome of a point that has not ended can still change. */
+static bool has_successor(const struct registry_point *point, const char *unit)
+{
+    for (const struct registry_point *later = point->next; later != NULL; later = later->next)
+        if (later->set == point->set && later->phase == POINT_ENDED && may_have_migrated(later) &&
+            has_changed(later, unit))
+            return true;
+    return false;
+}
+
+bool points_guards_history(const struct registry *registry, const struct registry_point *point)
+{
+    if (!may_have_migrated(point))
+        return false;
+    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
+        const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
+
+        if (entry->is_changed && unit != NULL && unit->revision_count > 0 &&
+            unit->revisions[0].number <= entry->revision && !has_successor(point, unit->name))
+            return true;
+    }
+    return false;
+}
+
 const struct registry_point *registry_crossed_point(const struct registry *registry,
                                                     const struct registry_unit *unit,
                                                     const struct registry_revision *to)

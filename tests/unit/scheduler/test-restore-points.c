@@ -811,18 +811,11 @@ static void the_routes_open_after_a_return_when_the_url_serves(void **state)
     assert_int_equal(point()->phase, POINT_ENDED);
 }
 
-/* The open port is a leak, so the release stays as failed. */
-static void no_unit_goes_back_by_itself_after_its_point_has_ended(void **state)
+static void user_ends_point(void)
 {
     Fleet__ChangePoint body = FLEET__CHANGE_POINT__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    begin_shop();
-    release(DB, MANUAL "UpdateWatchSec=1h\nUpdateOnFailure=rollback\n" NUMBER(2), SITE,
-            SITE_AT(2) "Announce=80\n", NULL);
-    web_fails();
-    reach(POINT_KEPT);
-    assert_int_equal(point()->outcome, POINT_FAILED);
     body.id = point()->id;
     body.from = POINT_KEPT;
     body.to = POINT_ENDED;
@@ -830,11 +823,33 @@ static void no_unit_goes_back_by_itself_after_its_point_has_ended(void **state)
     command.change_point = &body;
     applies(w, &command);
     pass(5000);
-    lab.is_slow_to_start = true;
-    fails(w, placed_on(w, DB), DB, "exit-code");
-    pass(UPDATE_MS);
-    assert_piece(registry_unit(w->registry, DB)->content->text, "VERSION=2");
-    assert_piece(registry_rollout(registry_unit(w->registry, DB))->reason, "the restore point has ended");
+}
+
+/* The open port is a leak, so the release stays as failed. A later update is aborted, or there is none. */
+static void no_unit_goes_back_by_itself_after_its_point_has_ended(void **state)
+{
+    for (unsigned aborts = 0; aborts < 3; aborts++) {
+        if (aborts > 0)
+            world_done(w);
+        begin_shop();
+        release(DB, MANUAL "UpdateWatchSec=1h\nUpdateOnFailure=rollback\n" NUMBER(2), SITE,
+                SITE_AT(2) "Announce=80\n", NULL);
+        web_fails();
+        reach(POINT_KEPT);
+        assert_int_equal(point()->outcome, POINT_FAILED);
+        user_ends_point();
+        for (unsigned i = 0; i < aborts; i++) {
+            release(SITE, SITE_AT(3), NULL);
+            user_returns(false);
+            pass(5000);
+            assert_int_equal(point()->outcome, POINT_ABORTED);
+        }
+        lab.is_slow_to_start = true;
+        fails(w, placed_on(w, DB), DB, "exit-code");
+        pass(UPDATE_MS);
+        assert_piece(registry_unit(w->registry, DB)->content->text, "VERSION=2");
+        assert_piece(registry_rollout(registry_unit(w->registry, DB))->reason, "the restore point has ended");
+    }
 }
 
 /* Each part is an alert. */
@@ -894,10 +909,10 @@ static void an_outcome_lasts_as_long_as_its_release(void **state)
     static const struct {
         const char *story, *outcomes;
     } rows[] = {
-        {"ggg", "3 done; 4 done; "},
+        {"gggg", "3 done; 4 done; 5 done; "},
         {"ffgg", "2 returned; 3 returned; 4 done; 5 done; "},
-        {"uggg", "2 undone; 4 done; 5 done; "},
-        {"fgggggggggggggggggggggggggggggggg", "33 done; 34 done; "},
+        {"ugggg", "2 undone; 4 done; 5 done; 6 done; "},
+        {"fgggggggggggggggggggggggggggggggg", "32 done; 33 done; 34 done; "},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
