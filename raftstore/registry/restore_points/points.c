@@ -220,13 +220,22 @@ void point_add_published(const struct registry *registry, const struct registry_
 
 /* ---- what it forbids ---- */
 
+/* Whether a user has chosen the unit's present file again since the point was made. */
+static bool was_chosen_again(const struct point_unit *entry, const struct registry_unit *member)
+{
+    for (size_t i = 0; i < member->revision_count; i++)
+        if (member->revisions[i].number > entry->revision && member->revisions[i].content == member->content)
+            return true;
+    return false;
+}
+
 /* An event could start the unit's old revision on the new data. */
 static bool is_left_behind(const struct registry_point *point, const struct registry_unit *member)
 {
     const struct point_unit *entry = name_map_get(&point->units, member->name);
 
     return entry != NULL && entry->is_changed && registry_is_deferred(member) &&
-           streq(member->content->hash, entry->hash);
+           streq(member->content->hash, entry->hash) && !was_chosen_again(entry, member);
 }
 
 static bool holds_member(const struct registry_point *point, const struct registry_unit *member)

@@ -852,6 +852,21 @@ static void no_unit_goes_back_by_itself_after_its_point_has_ended(void **state)
     }
 }
 
+static void a_failed_release_stops_no_file_that_a_user_has_chosen_again(void **state)
+{
+    begin_shop();
+    release(SITE, SITE_AT(2) "Announce=80\n", NULL);
+    web_fails();
+    reach(POINT_KEPT);
+    user_ends_point();
+    user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK);
+    pass(UPDATE_MS);
+    assert_int_equal(version_of(SITE), 1);
+    release(SITE, SITE_AT(3), NULL);
+    assert_int_equal(point()->phase, POINT_COPYING);
+    assert_null(registry_holding_point(w->registry, registry_unit(w->registry, SITE), NULL));
+}
+
 /* Each part is an alert. */
 static void failed_data_is_a_warning_without_parts(void **state)
 {
@@ -954,6 +969,7 @@ int main(void)
         TEST(a_url_that_failed_before_leaves_a_problem_until_it_serves),
         TEST(the_routes_open_after_a_return_when_the_url_serves),
         TEST(no_unit_goes_back_by_itself_after_its_point_has_ended),
+        TEST(a_failed_release_stops_no_file_that_a_user_has_chosen_again),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
