@@ -251,8 +251,9 @@ static void take_proxy_status(struct probe *probe, unsigned status, bool is_redi
                              probe->proxy_name, probe->proxy));
         return;
     }
-    if (status != URL_STATUS_UNAVAILABLE && !is_hidden(unit, status) &&
-        !may_have_lost_page(probe, unit, url)) {
+    /* No instance serves a name of PublishRedirect=. Its target has a probe of its own. */
+    if (url->redirect != NULL || (status != URL_STATUS_UNAVAILABLE && !is_hidden(unit, status) &&
+                                  !may_have_lost_page(probe, unit, url))) {
         set_status(probe, status, false);
         return;
     }

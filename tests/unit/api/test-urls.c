@@ -405,7 +405,7 @@ static int setup_proxy(void **state)
     apply(world, 200,
           "{\"name\":\"proxy.service\",\"desiredState\":\"launched\",\"options\":[" OPTION(
               "Service", "ExecStart", "/bin/work") SERVICE("LoadCredential", "fleet.routes")
-              FLEET("Announce", "http:8000") FLEET("ProxyRules", "password") "]}");
+              FLEET("Announce", "http:8000") FLEET("ProxyRules", "password redirect") "]}");
     place(world, "proxy.service", ID_A);
     fake_scheduler_status(&world->scheduler, "proxy.service", OUTCOME_ACTIVE, ID_A, "");
     fake_scheduler_report(&world->scheduler, "proxy.service", ID_A, "active", true);
@@ -549,6 +549,27 @@ static void test_a_url_that_needs_no_password_is_open(void **state)
     probe(world, "web.service", 401, "served");
 }
 
+/* The proxy's response is that of the target, and no instance serves the redirected name. */
+static void test_a_redirect_to_a_password_is_served(void **state)
+{
+    struct world *world = *state;
+    _cleanup_(freep) char *table = NULL;
+
+    expect(world, 200,
+           (struct ask){"PUT", V1 "/credentials/publish.password.staff", .body = "{\"value\":\"YTpi\"}"});
+    apply(world, 200,
+          UNIT("web.service", PUBLISH("http://b.test") FLEET("PublishPassword", "staff")
+                                  FLEET("PublishRedirect", "a.test")));
+    table = registry_route_table(world->registry);
+    store_table(world, ROUTE_TABLE_WRITER, table);
+    ask_raw(world,
+            &(struct ask){"POST", V1 "/urls",
+                          .body = "{\"units\":[\"web.service\"],\"only\":[\"http://a.test\"]}",
+                          .caller = &root, .content_type = "application/json", .content_type_count = 1});
+    unit_answers(world, "{\"status\":401,\"redirected\":true}", NULL);
+    assert_has(world, "\"result\":\"served\"");
+}
+
 static void test_a_unit_sets_only_its_credentials(void **state)
 {
     static const struct access_caller job = {.kind = ACCESS_LOCAL, .unit = "job.service"},
@@ -665,6 +686,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_site_outlasts_its_unit, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_too_many_sites_displace_a_dropped_one, setup_proxy,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_redirect_to_a_password_is_served, setup_proxy, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_url_that_needs_no_password_is_open, setup_proxy,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_unit_sets_only_its_credentials, setup, world_teardown),
