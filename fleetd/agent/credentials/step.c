@@ -214,6 +214,14 @@ static bool keeps_running_values(const struct preparation *p, const struct offer
     return taken->count > 0 && strlist_has_all(&running.present, taken) && has_all_files(&running);
 }
 
+/* Fills in the values of the written unit. Returns whether the unit goes on with them. */
+static bool keeps_written_values(const struct preparation *p, struct offer *offer)
+{
+    if (has_revision(p))
+        written_unit_select(&p->unit->written->tokens, GRANT_STEP ":", &offer->present);
+    return goes_on(p) && has_all_files(offer);
+}
+
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
     _cleanup_(offer_done) struct offer offer = {.directory = p->agent->credentials_directory,
@@ -224,9 +232,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     struct strlist *tokens = NEW0(struct strlist);
     enum prepare_result result = PREPARE_DONE;
 
-    if (has_revision(p))
-        written_unit_select(&p->unit->written->tokens, GRANT_STEP ":", &offer.present);
-    if (goes_on(p) && has_all_files(&offer))
+    if (keeps_written_values(p, &offer))
         strlist_copy(tokens, &offer.present);
     else if (keeps_running_values(p, &offer, *state))
         strlist_copy(tokens, *state);
@@ -245,10 +251,7 @@ static bool is_outdated(const struct preparation *p, const void *state)
 {
     _cleanup_(offer_done) struct offer offer = {.directory = p->agent->credentials_directory};
 
-    if (!has_revision(p) || !goes_on(p))
-        return false;
-    written_unit_select(&p->unit->written->tokens, GRANT_STEP ":", &offer.present);
-    return has_all_files(&offer) && !strlist_has_same(&offer.present, state);
+    return keeps_written_values(p, &offer) && !strlist_has_same(&offer.present, state);
 }
 
 static void write_lines(const struct preparation *p, const void *state, struct written_unit *unit)
