@@ -70,7 +70,8 @@ static const struct registry_content *content_of_new(const struct registry *regi
         (rollout->state == ROLLOUT_RUNNING && (!rollout->canary || rollout->resumed)))
         return template->content;
     healthy = registry_last_healthy(template);
-    if (healthy == NULL || registry_precedes_migration(registry, template, healthy))
+    if (healthy == NULL || registry_precedes_migration(registry, template, healthy) ||
+        registry_was_taken_back(registry, template, healthy))
         return template->content;
     return healthy->content;
 }

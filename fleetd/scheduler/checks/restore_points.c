@@ -364,6 +364,10 @@ int check_migrated_data(struct unit_changes *changes, struct unit_change *change
                       "revision %u would run on data that a later release may have migrated, and the restore "
                       "point has ended",
                       change->back_to->number);
+    else if (registry_was_taken_back(changes->registry, change->before, change->back_to))
+        (void)err_set(&why, -EBUSY,
+                      "revision %u was rolled back with its data, and may migrate that data again",
+                      change->back_to->number);
     else
         return 0;
     if (changes->way == WAY_AUTOMATIC || (point != NULL && point->outcome == POINT_FAILED))

@@ -314,6 +314,21 @@ bool registry_precedes_migration(const struct registry *registry, const struct r
     return false;
 }
 
+bool registry_was_taken_back(const struct registry *registry, const struct registry_unit *unit,
+                             const struct registry_revision *revision)
+{
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
+        const struct point_unit *entry = point->set == unit->set ? entry_of(registry, point, unit) : NULL;
+
+        if (entry == NULL || (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE))
+            continue;
+        if (revision->number > entry->revision && revision->since < point->verdict_version &&
+            !streq(revision->content->hash, entry->hash))
+            return true;
+    }
+    return false;
+}
+
 static bool has_changed(const struct registry_point *point, const char *unit)
 {
     const struct point_unit *entry = name_map_get(&point->units, unit);

@@ -867,6 +867,28 @@ static void a_failed_release_stops_no_file_that_a_user_has_chosen_again(void **s
     assert_null(registry_holding_point(w->registry, registry_unit(w->registry, SITE), NULL));
 }
 
+/* The revision of the return is replaced before it is healthy, so the last healthy one is that of the
+ * release. */
+static void no_unit_goes_back_by_itself_to_a_release_that_was_undone(void **state)
+{
+    begin_shop();
+    release(EXTRA, PLAIN NUMBER(1) "[X-Fleet]\nUpdateWatchSec=1h\n", NULL);
+    pass(2 * 3600 * 1000);
+    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2), NULL);
+    reach(POINT_KEPT);
+    user_returns(true);
+    pass(UPDATE_MS);
+    assert_int_equal(point()->outcome, POINT_UNDONE);
+    assert_int_equal(version_of(EXTRA), 1);
+    lab.is_slow_to_start = true;
+    release(EXTRA, PLAIN_AT(3) "UpdateOnFailure=rollback\n", NULL);
+    pass(STEP_MS);
+    start_fails(w, placed_on(w, EXTRA), EXTRA);
+    pass(UPDATE_MS);
+    assert_int_equal(version_of(EXTRA), 3);
+    assert_piece(registry_rollout(registry_unit(w->registry, EXTRA))->reason, "may migrate that data again");
+}
+
 /* Each part is an alert. */
 static void failed_data_is_a_warning_without_parts(void **state)
 {
@@ -970,6 +992,7 @@ int main(void)
         TEST(the_routes_open_after_a_return_when_the_url_serves),
         TEST(no_unit_goes_back_by_itself_after_its_point_has_ended),
         TEST(a_failed_release_stops_no_file_that_a_user_has_chosen_again),
+        TEST(no_unit_goes_back_by_itself_to_a_release_that_was_undone),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
