@@ -39,6 +39,13 @@ static bool is_down(const struct local_unit *unit)
     return unit->state.known && unit->job.type == AGENT_JOB_NONE && agent_unit_is_down(unit);
 }
 
+bool placeholder_is_unsettled(const struct local_unit *unit)
+{
+    if (!placeholder_is(unit))
+        return false;
+    return unit->work.busy || unit->link.stale != AGENT_STALE_NO || !is_down(unit);
+}
+
 bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit)
 {
     if (unit->desired != AGENT_DESIRED_ABSENT || unit->written == NULL || agent_unit_is_foreign(unit) ||

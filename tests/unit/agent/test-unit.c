@@ -5,12 +5,14 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/plan.h"
@@ -291,6 +293,32 @@ static void test_a_service_is_removed_after_its_timer_has_stopped(void **state)
     agent_unit_free(&w->agent, timer);
 }
 
+/* The leader takes the report of a placeholder for the end of the service, and lets another machine run it.
+ */
+static void test_a_placeholder_is_settled_when_no_run_can_begin(void **state)
+{
+    static const struct {
+        const char *active;
+        enum agent_stale stale;
+        bool is_busy, is_unsettled;
+    } rows[] = {
+        {"inactive", AGENT_STALE_NO, false, false},    {"failed", AGENT_STALE_NO, false, false},
+        {"inactive", AGENT_STALE_YES, false, true},    {"inactive", AGENT_STALE_UNKNOWN, false, true},
+        {"inactive", AGENT_STALE_NO, true, true},      {"activating", AGENT_STALE_NO, false, true},
+        {"deactivating", AGENT_STALE_NO, false, true},
+    };
+    struct world *w = *state;
+
+    assert_false(placeholder_is_unsettled(w->unit));
+    snprintf(w->unit->hash, sizeof w->unit->hash, "%s", placeholder_assignment("x.service").hash);
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        agent_unit_set_states(&w->agent, w->unit, NULL, rows[i].active, NULL);
+        w->unit->link.stale = rows[i].stale;
+        w->unit->work.busy = rows[i].is_busy;
+        assert_int_equal(placeholder_is_unsettled(w->unit), rows[i].is_unsettled);
+    }
+}
+
 /* A timer has started the earlier file just before the reload, and then fleetd was killed. */
 static void test_a_run_keeps_the_files_of_an_earlier_revision(void **state)
 {
@@ -406,6 +434,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_pause_does_not_hide_its_state, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_run_keeps_the_files_of_an_earlier_revision, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_service_is_removed_after_its_timer_has_stopped, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_placeholder_is_settled_when_no_run_can_begin, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_loaded_unit_recovers_from_an_error, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_failed_run_that_nobody_has_told_is_told, set_up, tear_down),
