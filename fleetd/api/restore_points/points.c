@@ -256,9 +256,8 @@ void api_point_describe_change(json_t *json, const struct api_request *request, 
     const struct registry *registry = api_registry(request);
     const struct registry_point *found = registry_open_point_of(registry, unit);
 
-    /* The units have their old files again, and only their rollouts are left to follow. */
-    if (found != NULL && found->outcome != POINT_UNDECIDED &&
-        (found->phase == POINT_EXCHANGING || found->phase == POINT_RESTARTING))
+    /* Only the units' rollouts are left to follow. */
+    if (found != NULL && point_has_old_files(found))
         found = NULL;
     for (const struct registry_point *point = registry_points(registry); point != NULL; point = point->next)
         if (name_map_get(&point->units, unit) != NULL && was_begun_by(registry, point, version))

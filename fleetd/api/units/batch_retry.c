@@ -90,8 +90,14 @@ void batch_find_retries(struct batch *batch)
     size_t left = RETRIED_MAX;
 
     for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
+        const struct registry_point *point =
+            is_unchanged(item) ? registry_open_point_of(batch->registry, item->name) : NULL;
+
+        /* The response names no point now, so its diagnosis must say whether the unit runs. */
+        if (point != NULL && point_has_old_files(point))
+            continue;
         /* The trial of an update in one stop has one attempt, and its verdict is the unit's result. */
-        if (is_unchanged(item) && registry_open_point_of(batch->registry, item->name) != NULL) {
+        if (point != NULL) {
             free(TAKE_PTR(item->failure));
             free(TAKE_PTR(item->waiting));
             item->is_undiagnosed = false;

@@ -100,3 +100,9 @@ bool point_is_returning(const struct registry_point *point)
 {
     return (phases[point->phase].traits & RETURNS) != 0;
 }
+
+bool point_has_old_files(const struct registry_point *point)
+{
+    return point->outcome != POINT_UNDECIDED &&
+           (point->phase == POINT_EXCHANGING || point->phase == POINT_RESTARTING);
+}

@@ -100,6 +100,7 @@ bool point_gates_rollouts(const struct registry_point *point); /* No rollout tak
 bool point_pauses_mirrors(const struct registry_point *point);
 bool point_precedes_trial(const struct registry_point *point);
 bool point_is_returning(const struct registry_point *point);
+bool point_has_old_files(const struct registry_point *point); /* Again, after a return or an abort. */
 
 /* ---- points.c ---- */
 

@@ -119,6 +119,21 @@ static void assert_names_point(struct world *world)
     assert_has(world, piece);
 }
 
+/* The response names no point any more, so only its diagnosis keeps a client from reporting success. */
+static void an_unchanged_unit_waits_for_the_end_of_an_abort(void **state)
+{
+    struct world *world = *state;
+
+    apply_second(world, NULL);
+    reach(world, POINT_STOPPING, "");
+    step(world, POINT_RESTARTING, "the copy has failed", "");
+    fake_scheduler_status(&world->scheduler, WEB, OUTCOME_WAITING, ID_A, "it is starting");
+    apply(world, "{}", NULL, WEB, WIKI(1), NULL);
+    assert_has(world, "\"action\":\"unchanged\"");
+    assert_lacks(world, "restorePoint");
+    assert_has(world, "\"waiting\":\"" WEB " has not settled: it is starting\"");
+}
+
 static void a_change_names_its_point(void **state)
 {
     struct world *world = *state;
@@ -506,6 +521,7 @@ int main(void)
         TEST_WIKI(a_late_abort_discards_nothing),
         TEST_WIKI(a_repeated_request_returns_only_once),
         TEST_WIKI(an_ended_point_says_why),
+        TEST_WIKI(an_unchanged_unit_waits_for_the_end_of_an_abort),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
