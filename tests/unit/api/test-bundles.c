@@ -47,7 +47,8 @@ static void route(struct http_request *part, void *data)
 
     assert_null(world->held);
     assert_true(world->has_polled);
-    world->has_polled = false;
+    /* The server's timer may bring the first request. From libuv 1.45 on, that runs after the poll. */
+    world->has_polled = world->routed.size == 0;
     assert_int_equal(part->caller->role, world->caller.role);
     assert_string_equal(part->caller->name, "laptop");
     strbuf_addf(&world->routed, "%s %s", part->method, name);
