@@ -131,7 +131,8 @@ def test_nothing_restarts_a_container_without_need(cluster: Cluster) -> None:
     ctl(cluster, "apply", write(cluster, "calm.container", "Environment=V=2", *lines))
     assert inside(two, "calm.service", "echo $V") == "2" and two.journal(lines=100000).count("Reloading") == reloads
     ctl(cluster, "destroy", "calm.service")
-    wait_until(lambda: two.run(["ls", "--ignore=indexed-root", "/run/fleet/podman"]).stdout == "", 30, "the generator's files to go")
+    wait_until(lambda: two.run(["ls", "--ignore=indexed-root", "/run/fleet/podman"]).stdout == "", 30,
+               "the generator's files to go")
 
 
 @lab_test(tier="long")
