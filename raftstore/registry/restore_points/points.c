@@ -220,25 +220,22 @@ void point_add_published(const struct registry *registry, const struct registry_
 
 /* ---- what it forbids ---- */
 
-/* Whether a user has chosen the unit's present file again since the point was made. */
-static bool was_chosen_again(const struct point_unit *entry, const struct registry_unit *member)
-{
-    for (size_t i = 0; i < member->revision_count; i++)
-        if (member->revisions[i].number > entry->revision && member->revisions[i].content == member->content)
-            return true;
-    return false;
-}
-
-/* An event could start the unit's old revision on the new data. */
-static bool is_left_behind(const struct registry_point *point, const struct registry_unit *member)
+/* An event could start the unit's old revision on the new data. A user may have chosen that file again. */
+static bool is_left_behind(const struct registry *registry, const struct registry_point *point,
+                           const struct registry_unit *member)
 {
     const struct point_unit *entry = name_map_get(&point->units, member->name);
+    const struct registry_revision *present;
 
-    return entry != NULL && entry->is_changed && registry_is_deferred(member) &&
-           streq(member->content->hash, entry->hash) && !was_chosen_again(entry, member);
+    if (entry == NULL || !entry->is_changed || !registry_is_deferred(member) ||
+        !streq(member->content->hash, entry->hash))
+        return false;
+    present = registry_revision_with(registry, member, member->content);
+    return present == NULL || present->number <= entry->revision;
 }
 
-static bool holds_member(const struct registry_point *point, const struct registry_unit *member)
+static bool holds_member(const struct registry *registry, const struct registry_point *point,
+                         const struct registry_unit *member)
 {
     const struct point_unit *entry = name_map_get(&point->units, member->name);
 
@@ -246,7 +243,7 @@ static bool holds_member(const struct registry_point *point, const struct regist
         return true;
     if (point_precedes_trial(point))
         return entry != NULL && entry->is_waiting;
-    return point->phase == POINT_TRYING && is_left_behind(point, member);
+    return point->phase == POINT_TRYING && is_left_behind(registry, point, member);
 }
 
 /* A unit of another application may have been created since the update has begun. */
@@ -275,14 +272,15 @@ const struct registry_point *registry_holding_point(const struct registry *regis
         return NULL;
     member = unit->set != 0 ? unit : registry_application_member(registry, unit->name);
     for (point = registry->open_points; point != NULL; point = point->open_next) {
-        if (point->set == member->set && holds_member(point, member))
+        if (point->set == member->set && holds_member(registry, point, member))
             return point;
         if (point->set != member->set && machine_id != NULL &&
             holds_outsider(registry, point, unit, machine_id))
             return point;
     }
     for (point = registry_is_deferred(member) ? registry->points : NULL; point != NULL; point = point->next)
-        if (point->set == member->set && point->outcome == POINT_FAILED && is_left_behind(point, member))
+        if (point->set == member->set && point->outcome == POINT_FAILED &&
+            is_left_behind(registry, point, member))
             return point;
     return NULL;
 }
