@@ -161,6 +161,7 @@ static void want_one(struct agent *agent, const Fleet__ShareUnit *wanted)
     if (revision != NULL && revision != unit->written)
         unit->wanted = TAKE_PTR(revision);
     memcpy(unit->hash, wanted->hash, sizeof unit->hash);
+    unit->may_run |= !placeholder_is(unit);
     agent_templates_update_needs(agent, unit, false);
     unit->desired = desired_of(wanted);
     if (unit->desired != AGENT_DESIRED_LAUNCHED)
@@ -437,6 +438,7 @@ static void adopt_files(struct agent *agent)
                                : AGENT_STALE_UNKNOWN;
         if (agent_dropin_notes(&unit->dropin)) /* systemd may still have the command of an older form. */
             unit->link.stale = AGENT_STALE_UNKNOWN;
+        unit->may_run = true;
         unit->link.untried = !unit->link.exists;
         unit->record.earlier_run |= !unit->link.exists;
         unit->link.must_disable = !unit->link.exists; /* An older content may have been enabled. */

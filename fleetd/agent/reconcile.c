@@ -127,8 +127,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     message->deferred = unit->update.waits && unit->watch != NULL ? unit->generation : 0;
     message->launched = unit->record.launched;
     message->asked = unit->record.asked;
-    /* A timer may have started the service just before its placeholder came. */
-    message->gone = gone || (placeholder_is(unit) && (!unit->state.known || agent_unit_is_down(unit)));
+    message->gone = gone || (placeholder_is(unit) && !unit->may_run);
     message->skipped = unit->state.skipped != NULL ? unit->state.skipped : "";
     message->run = unit->state.run;
     message->restarted_outside = unit->outside.run != 0 && unit->outside.run == unit->state.run;
@@ -336,9 +335,9 @@ static void reports_flush(struct agent *agent)
         bool gone = is_gone(unit);
 
         next = unit->work.unreported_next;
-        if (!gone && (!unit->state.known || unit->error.is_pending || unit->exit.is_pending ||
-                      systemd_runs_is_asked(unit) || placeholder_is_unsettled(unit) ||
-                      !loaded_file_review(agent, unit)))
+        if (!gone &&
+            (!unit->state.known || unit->error.is_pending || unit->exit.is_pending ||
+             systemd_runs_is_asked(unit) || !placeholder_review(unit) || !loaded_file_review(agent, unit)))
             continue; /* Its states or the reason of its error will follow. */
         serving_review(agent, unit);
         urls_review(agent, unit);

@@ -278,6 +278,7 @@ struct local_unit {
     uint64_t launch;      /* Of a job: the generation since which a new run is wanted. */
     bool is_noted;        /* The job's drop-in has its success noted (dropin.h). */
     bool has_succeeded;   /* The job has succeeded for this launch: it is not started again. */
+    bool may_run;         /* systemd may have loaded a file of this name that is no placeholder. */
     char *environment;    /* The variables that the leader has sent; NULL: none. */
     unsigned legacy;      /* The legacy rules of its revision (units/legacy.h). */
     struct strlist jobs;  /* The jobs in its Requires= and Wants= (jobs/placeholder.h). */

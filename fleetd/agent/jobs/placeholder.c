@@ -39,11 +39,13 @@ static bool is_down(const struct local_unit *unit)
     return unit->state.known && unit->job.type == AGENT_JOB_NONE && agent_unit_is_down(unit);
 }
 
-bool placeholder_is_unsettled(const struct local_unit *unit)
+bool placeholder_review(struct local_unit *unit)
 {
     if (!placeholder_is(unit))
-        return false;
-    return unit->work.busy || unit->link.stale != AGENT_STALE_NO || !is_down(unit);
+        return true;
+    if (!unit->work.busy && unit->link.stale == AGENT_STALE_NO && is_down(unit))
+        unit->may_run = false;
+    return !unit->may_run;
 }
 
 bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit)

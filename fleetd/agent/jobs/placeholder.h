@@ -14,9 +14,9 @@
 /* Whether the unit is a placeholder, or is becoming one. */
 bool placeholder_is(const struct local_unit *unit);
 
-/* Whether the unit is a placeholder, but the service that it replaces may still run, or be started by its
- * timer. */
-bool placeholder_is_unsettled(const struct local_unit *unit);
+/* Clears 'may_run' when systemd has loaded the placeholder, and the last run of the replaced service has
+ * ended. Returns false while a placeholder waits for that. */
+bool placeholder_review(struct local_unit *unit);
 
 /* Adds the names that need a placeholder now. A job that still runs here is stopped and removed first. */
 void placeholder_add_names(const struct agent *agent, struct strlist *names);

@@ -18,6 +18,7 @@
 #include "fleetd/agent/plan.h"
 #include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/prepare/tokens.h"
+#include "fleetd/agent/reconcile.h"
 #include "fleetd/agent/systemd/bus.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 #include "fleetd/agent/systemd/jobs.h"
@@ -293,29 +294,53 @@ static void test_a_service_is_removed_after_its_timer_has_stopped(void **state)
     agent_unit_free(&w->agent, timer);
 }
 
+static void note_gone(const Fleet__UnitReport *report, void *data)
+{
+    *(bool *)data = report->gone;
+}
+
+/* As in the full report that opens a session, which waits for nothing. */
+static bool is_reported_as_gone(struct world *w)
+{
+    bool is_gone = false;
+
+    agent_report_unit(&w->agent, w->unit, false, note_gone, &is_gone);
+    return is_gone;
+}
+
 /* The leader takes the report of a placeholder for the end of the service, and lets another machine run it.
  */
-static void test_a_placeholder_is_settled_when_no_run_can_begin(void **state)
+static void test_a_replaced_service_is_gone_when_no_run_can_begin(void **state)
 {
     static const struct {
         const char *active;
         enum agent_stale stale;
-        bool is_busy, is_unsettled;
+        bool may_run, is_known, is_busy, is_gone;
     } rows[] = {
-        {"inactive", AGENT_STALE_NO, false, false},    {"failed", AGENT_STALE_NO, false, false},
-        {"inactive", AGENT_STALE_YES, false, true},    {"inactive", AGENT_STALE_UNKNOWN, false, true},
-        {"inactive", AGENT_STALE_NO, true, true},      {"activating", AGENT_STALE_NO, false, true},
-        {"deactivating", AGENT_STALE_NO, false, true},
+        {"inactive", AGENT_STALE_NO, true, true, false, true},
+        {"failed", AGENT_STALE_NO, true, true, false, true},
+        {"inactive", AGENT_STALE_YES, true, true, false, false},
+        {"inactive", AGENT_STALE_UNKNOWN, true, true, false, false},
+        {"inactive", AGENT_STALE_NO, true, true, true, false},
+        {"inactive", AGENT_STALE_NO, true, false, false, false},
+        {"activating", AGENT_STALE_NO, true, true, false, false},
+        {"deactivating", AGENT_STALE_NO, true, true, false, false},
+        /* What has gone, or was never here, does not come back because systemd does not answer. */
+        {"inactive", AGENT_STALE_UNKNOWN, false, false, true, true},
     };
     struct world *w = *state;
 
-    assert_false(placeholder_is_unsettled(w->unit));
+    assert_true(placeholder_review(w->unit));
+    assert_false(is_reported_as_gone(w));
     snprintf(w->unit->hash, sizeof w->unit->hash, "%s", placeholder_assignment("x.service").hash);
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         agent_unit_set_states(&w->agent, w->unit, NULL, rows[i].active, NULL);
+        w->unit->may_run = rows[i].may_run;
+        w->unit->state.known = rows[i].is_known;
         w->unit->link.stale = rows[i].stale;
         w->unit->work.busy = rows[i].is_busy;
-        assert_int_equal(placeholder_is_unsettled(w->unit), rows[i].is_unsettled);
+        assert_int_equal(placeholder_review(w->unit), rows[i].is_gone);
+        assert_int_equal(is_reported_as_gone(w), rows[i].is_gone);
     }
 }
 
@@ -435,7 +460,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_run_keeps_the_files_of_an_earlier_revision, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_service_is_removed_after_its_timer_has_stopped, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(test_a_placeholder_is_settled_when_no_run_can_begin, set_up,
+        cmocka_unit_test_setup_teardown(test_a_replaced_service_is_gone_when_no_run_can_begin, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_loaded_unit_recovers_from_an_error, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_failed_run_that_nobody_has_told_is_told, set_up, tear_down),
