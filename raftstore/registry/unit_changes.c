@@ -69,11 +69,8 @@ static const struct registry_content *content_of_new(const struct registry *regi
     if (rollout == NULL || rollout->state == ROLLOUT_DONE ||
         (rollout->state == ROLLOUT_RUNNING && (!rollout->canary || rollout->resumed)))
         return template->content;
-    healthy = registry_last_healthy(template);
-    if (healthy == NULL || registry_precedes_migration(registry, template, healthy) ||
-        registry_was_taken_back(registry, template, healthy))
-        return template->content;
-    return healthy->content;
+    healthy = registry_fallback_revision(registry, template);
+    return healthy != NULL ? healthy->content : template->content;
 }
 
 static bool has_earlier_rollout(const struct registry *registry, const struct registry_unit *template)

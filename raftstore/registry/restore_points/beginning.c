@@ -58,9 +58,11 @@ int registry_points_check_change(struct registry *registry, const Fleet__UnitCha
 }
 
 /* Some replicas of an open rollout still have the last healthy revision. */
-static const struct registry_content *content_before(const struct registry_unit *unit)
+static const struct registry_content *content_before(const struct registry *registry,
+                                                     const struct registry_unit *unit)
 {
-    const struct registry_revision *rollout = registry_rollout(unit), *healthy = registry_last_healthy(unit);
+    const struct registry_revision *rollout = registry_rollout(unit),
+                                   *healthy = registry_fallback_revision(registry, unit);
     const bool is_mixed = unit->replicas.number_count > 1 || unit->requirements->global;
 
     return is_mixed && rollout != NULL && !rollout->at_once && rollout->state != ROLLOUT_DONE &&
@@ -69,12 +71,13 @@ static const struct registry_content *content_before(const struct registry_unit 
                : unit->content;
 }
 
-static void record(struct registry_point *point, const struct registry_unit *unit)
+static void record(const struct registry *registry, struct registry_point *point,
+                   const struct registry_unit *unit)
 {
     const struct registry_revision *newest = registry_newest_revision(unit);
     struct point_unit *entry = NAME_MAP_ENSURE(&point->units, unit->name, struct point_unit);
 
-    memcpy(entry->hash, content_before(unit)->hash, sizeof entry->hash);
+    memcpy(entry->hash, content_before(registry, unit)->hash, sizeof entry->hash);
     entry->revision = newest != NULL ? newest->number : 1;
     entry->state = registry_wanted_state(unit);
     entry->finished = unit->runs.finished;
@@ -87,7 +90,7 @@ static void record_application(const struct registry *registry, struct registry_
 
     registry_set_key(set, id);
     REGISTRY_FOREACH (unit, registry, INDEX_SET, id)
-        record(point, unit);
+        record(registry, point, unit);
 }
 
 /* The verdict of a release says that it is done or has failed. Any other outcome is only in its point. */
@@ -150,7 +153,7 @@ static void record_newcomers(const struct registry *registry, struct registry_po
             continue;
         registry_set_key(unit->set, id);
         if (change->set == point->set || (change->destroy && name_set_has(&former, id)))
-            record(point, unit);
+            record(registry, point, unit);
     }
 }
 

@@ -327,6 +327,17 @@ bool registry_was_taken_back(const struct registry *registry, const struct regis
     return false;
 }
 
+const struct registry_revision *registry_fallback_revision(const struct registry *registry,
+                                                           const struct registry_unit *unit)
+{
+    const struct registry_revision *healthy = registry_last_healthy(unit);
+
+    if (healthy == NULL || registry_precedes_migration(registry, unit, healthy) ||
+        registry_was_taken_back(registry, unit, healthy))
+        return NULL;
+    return healthy;
+}
+
 static bool has_changed(const struct registry_point *point, const char *unit)
 {
     const struct point_unit *entry = name_map_get(&point->units, unit);

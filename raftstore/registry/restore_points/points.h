@@ -136,6 +136,9 @@ bool registry_precedes_migration(const struct registry *registry, const struct r
 /* Whether the revision is from between a point and the return to it, and so may migrate the data again. */
 bool registry_was_taken_back(const struct registry *registry, const struct registry_unit *unit,
                              const struct registry_revision *revision);
+/* The last healthy revision, if it still fits the data; otherwise NULL. */
+const struct registry_revision *registry_fallback_revision(const struct registry *registry,
+                                                           const struct registry_unit *unit);
 /* The point to which a user has last returned the unit's application, while a unit still has its earlier
  * file from that; NULL: there is none. */
 const struct registry_point *registry_undone_point(const struct registry *registry, const char *unit);

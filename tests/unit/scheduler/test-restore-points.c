@@ -867,19 +867,25 @@ static void a_failed_release_stops_no_file_that_a_user_has_chosen_again(void **s
     assert_null(registry_holding_point(w->registry, registry_unit(w->registry, SITE), NULL));
 }
 
-/* The revision of the return is replaced before it is healthy, so the last healthy one is that of the
- * release. */
-static void no_unit_goes_back_by_itself_to_a_release_that_was_undone(void **state)
+/* The revision of the return needs an hour to be healthy, so the last healthy one is that of the release. */
+static void undo_a_healthy_release(const char *first, const char *second)
 {
     begin_shop();
-    release(EXTRA, PLAIN NUMBER(1) "[X-Fleet]\nUpdateWatchSec=1h\n", NULL);
+    release(EXTRA, first, NULL);
     pass(2 * 3600 * 1000);
-    release(SITE, SITE_AT(2), EXTRA, PLAIN_AT(2), NULL);
+    release(SITE, SITE_AT(2), EXTRA, second, NULL);
     reach(POINT_KEPT);
     user_returns(true);
     pass(UPDATE_MS);
     assert_int_equal(point()->outcome, POINT_UNDONE);
     assert_int_equal(version_of(EXTRA), 1);
+}
+
+#define SLOW_AT(n) PLAIN NUMBER(n) "[X-Fleet]\nUpdateWatchSec=1h\n"
+
+static void no_unit_goes_back_by_itself_to_a_release_that_was_undone(void **state)
+{
+    undo_a_healthy_release(SLOW_AT(1), PLAIN_AT(2));
     lab.is_slow_to_start = true;
     release(EXTRA, PLAIN_AT(3) "UpdateOnFailure=rollback\n", NULL);
     pass(STEP_MS);
@@ -887,6 +893,18 @@ static void no_unit_goes_back_by_itself_to_a_release_that_was_undone(void **stat
     pass(UPDATE_MS);
     assert_int_equal(version_of(EXTRA), 3);
     assert_piece(registry_rollout(registry_unit(w->registry, EXTRA))->reason, "may migrate that data again");
+}
+
+static void no_later_point_returns_to_a_release_that_was_undone(void **state)
+{
+    undo_a_healthy_release(SLOW_AT(1) "Global=yes\n", PLAIN_AT(2) "Global=yes\n");
+    release(EXTRA, SLOW_AT(3) "Global=yes\n", NULL);
+    pass(5000);
+    release(SITE, SITE_AT(4), NULL);
+    fails_in_trial(SITE);
+    pass(UPDATE_MS);
+    assert_int_equal(point()->outcome, POINT_RETURNED);
+    assert_int_equal(version_of(EXTRA), 3);
 }
 
 /* Each part is an alert. */
@@ -993,6 +1011,7 @@ int main(void)
         TEST(no_unit_goes_back_by_itself_after_its_point_has_ended),
         TEST(a_failed_release_stops_no_file_that_a_user_has_chosen_again),
         TEST(no_unit_goes_back_by_itself_to_a_release_that_was_undone),
+        TEST(no_later_point_returns_to_a_release_that_was_undone),
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
