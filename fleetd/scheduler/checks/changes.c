@@ -256,7 +256,9 @@ static size_t add_changed(struct unit_changes *changes, struct unit_change *chan
                     ? forecast_add_alike(forecast, names.items[i], change_state(change, now))
                     : forecast_add(forecast, names.items[i], file, change_state(change, now));
         after->rechecks = change->applies || change->back_to != NULL;
-        after->is_in_haste = change->at_once || change->back_to != NULL;
+        /* An update in one stop moves no unit for room, but is refused like a rollout if there is none. */
+        after->is_in_haste =
+            change->at_once || change->back_to != NULL || (change->awaits_point && !only_stored);
         after->leaves_home =
             now != NULL && registry_ends_binding(changes->registry, now, after->requirements);
     }

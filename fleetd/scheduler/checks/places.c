@@ -245,7 +245,7 @@ static bool may_overfill(const struct unit_change *change)
     if (change->back_to != NULL)
         return true;
     return change->applies && !change->is_settled && change->before != NULL &&
-           (change->at_once || change_state(change, NULL) == UNIT_STATE_LOADED) &&
+           (change->at_once || change->awaits_point || change_state(change, NULL) == UNIT_STATE_LOADED) &&
            plan_recheck_for(change->before->requirements, change->requirements).room;
 }
 
@@ -286,7 +286,8 @@ static void compare_room(struct name_map *rooms, const struct plan *next,
     name_map_remove(rooms, before);
 }
 
-/* A rollback and a revision without a rollout move no unit, so they can overfill a machine. */
+/* A rollback, an update in one stop and a revision without a rollout move no unit, so they can overfill a
+ * machine. */
 int check_overfills(struct unit_changes *changes, struct unit_change **culprit, struct err *err)
 {
     _cleanup_(forecast_done) struct forecast forecast = {0};

@@ -338,9 +338,13 @@ int check_open_point(struct unit_changes *changes, struct unit_change *change, s
                                              ?: registry_open_point(changes->registry, change->set);
     const char *name = point != NULL ? point_application_name(changes->registry, point->set) : NULL;
 
-    if (point == NULL || !change_is_new(change))
+    if (point == NULL)
         return 0;
-    return err_set(err, -EBUSY, POINT_IS_BUSY, name, name);
+    if (change_is_new(change) ||
+        (change->before != NULL && point_forbids_keeping(changes->registry, point, change->before,
+                                                         change->requirements != NULL, change->desired)))
+        return err_set(err, -EBUSY, POINT_IS_BUSY, name, name);
+    return 0;
 }
 
 /* After a healthy release, the user may know that it has migrated nothing. After the end of the restore

@@ -33,6 +33,18 @@ int registry_points_refuse_busy(struct registry *registry, const struct registry
     return registry_refuse(registry, -EBUSY, POINT_IS_BUSY, name, name);
 }
 
+bool point_forbids_keeping(const struct registry *registry, const struct registry_point *point,
+                           const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired)
+{
+    const struct point_unit *entry =
+        name_map_get(&point->units, registry_history_owner(registry, unit)->name);
+
+    if (entry == NULL || !entry->is_removed || point->outcome != POINT_UNDECIDED)
+        return false;
+    return has_file || (desired != FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
+                        registry_state_of(desired) > registry_wanted_state(unit));
+}
+
 /* A user may still stop, restart, scale and destroy units. */
 int registry_points_check_change(struct registry *registry, const Fleet__UnitChange *change)
 {
@@ -52,7 +64,8 @@ int registry_points_check_change(struct registry *registry, const Fleet__UnitCha
     if (point == NULL || change->destroy)
         return 0;
     if (unit == NULL || change->begins_point || set_after(unit, change) != unit->set ||
-        (change->has_text && !has_text(registry_wanted_content(unit), change)))
+        (change->has_text && !has_text(registry_wanted_content(unit), change)) ||
+        point_forbids_keeping(registry, point, unit, change->has_text, change->desired))
         return registry_points_refuse_busy(registry, point);
     return 0;
 }

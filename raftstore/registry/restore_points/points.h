@@ -102,6 +102,12 @@ bool point_precedes_trial(const struct registry_point *point);
 bool point_is_returning(const struct registry_point *point);
 bool point_has_old_files(const struct registry_point *point); /* Again, after a return or an abort. */
 
+/* ---- beginning.c ---- */
+
+/* Whether a change would apply or start a unit that the open update is going to remove. */
+bool point_forbids_keeping(const struct registry *registry, const struct registry_point *point,
+                           const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired);
+
 /* ---- points.c ---- */
 
 /* Both lists begin with the oldest one. The second one goes on by 'open_next'. */

@@ -234,7 +234,9 @@ static void note_roll(const struct registry_unit *unit, const struct registry_re
         LL_PREPEND(rolls, roll);
     }
     roll->last_version = sim_truth_version() + 1; /* The next command may be its last step. */
-    swarm.may_overfill = swarm.may_overfill || rollout->back;
+    swarm.may_overfill =
+        swarm.may_overfill || rollout->back ||
+        (rollout->at_once && sim_rules(roll->hash, unit->name)->reservation.memory_option != NULL);
     LL_FOREACH (instances, instance)
         if (instance->app == app && roll->starts_first &&
             !has_machine(instance, roll->hash, instance->copy_host))

@@ -329,6 +329,45 @@ static void a_moved_application_prunes_after_its_verdict(void **state)
     assert_int_equal(registry_unit(world->registry, OLD)->desired, UNIT_STATE_LAUNCHED);
 }
 
+/* The verdict would destroy the unit after fleet has said that it runs. */
+static void a_unit_that_the_update_removes_cannot_be_kept(void **state)
+{
+    static const struct {
+        enum point_phase phase;
+        const char *desired;
+        bool has_file;
+        unsigned status;
+    } rows[] = {
+        {POINT_PREPARING, "launched", true, 409}, {POINT_PREPARING, "launched", false, 200},
+        {POINT_TRYING, "launched", true, 409},    {POINT_TRYING, "launched", false, 409},
+        {POINT_TRYING, "loaded", false, 409},     {POINT_TRYING, "inactive", false, 200},
+        {POINT_KEPT, "launched", true, 200},
+    };
+    struct world *world = *state;
+
+    apply_second(world, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        json_t *unit = json_pack("{s:s, s:s}", "name", OLD, "desiredState", rows[i].desired);
+
+        reach(world, rows[i].phase, "");
+        if (rows[i].has_file)
+            json_object_update_new(unit, json_pack("{s:b, s:o}", "apply", 1, "options", options_of(RUNS(1))));
+        assert_int_equal(post(world, V1 "/units", json_pack("{s:[o]}", "units", unit), NULL), rows[i].status);
+        if (rows[i].status == 409)
+            assert_has(world, "wiki/ is being updated in one stop");
+    }
+}
+
+/* The units start again where they were. */
+static void an_update_warns_of_an_overfilled_machine(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, "{}", NULL, WEB, WIKI(2) "ReserveMemory=2G\n", NULL);
+    assert_names_point(world);
+    assert_has(world, "the new revision overfills alpha: 2G of 1G memory");
+}
+
 #define KEYED(n) WIKI(n) "[Service]\nImportCredential=key\n"
 
 static void set_key(struct world *world, const char *body)
@@ -514,6 +553,8 @@ int main(void)
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
         cmocka_unit_test(a_clock_decides_no_start_after_a_return),
         TEST_WIKI(a_moved_application_prunes_after_its_verdict),
+        TEST_WIKI(an_update_warns_of_an_overfilled_machine),
+        TEST_WIKI(a_unit_that_the_update_removes_cannot_be_kept),
         TEST_WIKI(an_aborted_update_hands_a_due_restart_back),
         TEST_WIKI(the_stop_is_the_restart_for_a_new_credential),
         TEST_WIKI(an_added_migration_gets_a_point),
