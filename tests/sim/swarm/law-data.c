@@ -97,12 +97,12 @@ static void give_up(const char *unit, uint64_t version)
         *datum_of(unit) = (struct datum){.freed_version = version};
 }
 
-/* Whether a user has moved one of two existing units that write the same data. */
-static bool splits_data(const struct registry_event *event)
+/* Whether two existing units write the same data. A user who moves or frees one of them splits that data. */
+static bool has_twin(const char *unit)
 {
-    const struct app *app = swarm_app_of(event->unit);
+    const struct app *app = swarm_app_of(unit);
 
-    return event->kind != EVENT_CLEANED && registry_unit(sim_truth(), app->name) != NULL &&
+    return registry_unit(sim_truth(), app->name) != NULL &&
            registry_unit(sim_truth(), app->other_name ?: "") != NULL;
 }
 
@@ -116,11 +116,12 @@ void swarm_data_committed(void)
     event_reader_init(&reader, sim_truth(), data.event_number);
     while ((event = event_reader_next(&reader)) != NULL)
         if (event->kind == EVENT_MOVED || event->kind == EVENT_FAILED_OVER || event->kind == EVENT_CLEANED)
-            give_up(event->unit, splits_data(event) ? UINT64_MAX : sim_truth_version());
+            give_up(event->unit,
+                    event->kind != EVENT_CLEANED && has_twin(event->unit) ? UINT64_MAX : sim_truth_version());
     data.event_number = registry_last_event_number(sim_truth());
     for (size_t i = 0; i < count; i++)
         if (is_loose(units[i]->name, units[i]->requirements))
-            give_up(units[i]->name, sim_truth_version() + 1);
+            give_up(units[i]->name, has_twin(units[i]->name) ? UINT64_MAX : sim_truth_version() + 1);
 }
 
 bool swarm_backup_knows(const char *unit, const struct sim_host *host)
@@ -172,6 +173,13 @@ static bool existed(const char *unit, uint64_t version)
     return then >= 0 && history->versions[then].exists;
 }
 
+/* Whether the unit has come straight from another machine without the data. */
+static bool was_apart(const char *unit, const struct version *placed, const struct datum *datum)
+{
+    return placed > sim_history_of(unit)->versions && placed[-1].target[0] != '\0' &&
+           !streq(placed[-1].target, datum->host->machine_id);
+}
+
 /* Whether a unit that has not written the data itself may be elsewhere. "apply" warns of both cases: the unit
  * had its machine before the data was there, or the user's own rules may keep it away. */
 static bool may_be_apart(const char *unit, const struct sim_host *host, const struct datum *datum)
@@ -194,7 +202,8 @@ static bool may_be_apart(const char *unit, const struct sim_host *host, const st
     if (!writes(unit) && datum->is_forgotten)
         return true;
     return (registry_unit(sim_truth(), datum->writer) != NULL ||
-            (!writes(unit) && registry_unit(sim_truth(), app->name) != NULL) ||
+            (!writes(unit) &&
+             (registry_unit(sim_truth(), app->name) != NULL || was_apart(unit, placed, datum))) ||
             existed(datum->writer, placed->version) ||
             (!writes(unit) &&
              (existed(app->name, placed->version) || existed(app->other_name, placed->version)))) &&

@@ -69,6 +69,16 @@ static bool has_unprepared_mirror(const struct registry_unit *unit)
     return mirror != NULL && cannot_be_prepared(unit, sim_host_by_id(mirror->to));
 }
 
+/* The same for a mirror on a lost machine. That minute may end while the leader changes. */
+static bool awaits_other_mirror(const struct registry_unit *unit)
+{
+    const struct registry_move *mirror = registry_mirror_of(sim_truth(), unit->name);
+    const struct mirror_run *run = mirror != NULL ? mirror_run_find(sim_leader()->scheduler, mirror) : NULL;
+
+    return run != NULL && run->doubted_ms != 0 &&
+           sim_leader()->scheduler->now_ms < run->doubted_ms + 60000 + AFTER_MS;
+}
+
 /* Adds "KIND UNIT" for the problems of mirrors that time alone may change. The next round may end
  * mirror-behind, and failover-blocked begins when its obstacle has lasted. The next leader waits again if
  * that problem is too new to be in the registry. */
@@ -118,7 +128,7 @@ static bool is_something_due(void)
 
         if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]) ||
             may_be_prepared_anew(units[i]) || has_unprepared_mirror(units[i]) ||
-            awaits_lost_capacity(units[i]))
+            awaits_other_mirror(units[i]) || awaits_lost_capacity(units[i]))
             return true;
     }
     for (unsigned i = 0; i < swarm.app_count; i++)

@@ -315,13 +315,25 @@ static bool is_on_trial(const struct registry_point *point)
                              (point->phase == POINT_RETURN_STOPPING && !point->was_opened));
 }
 
+/* Data in RollbackExclude= never returns, so any copy of it is as good as the home's. */
+static bool has_copy_of(const struct registry_point *point, const struct registry_move *mirror)
+{
+    for (size_t i = 0; i < point->part_count; i++) {
+        const struct registry_move *part = point_part(sim_truth(), point, i);
+
+        if (part != NULL && strlist_has(&part->group.units, move_unit(mirror)))
+            return true;
+    }
+    return false;
+}
+
 void swarm_points_round_ends(uint64_t mirror_id)
 {
     const struct registry_move *mirror = registry_move(sim_truth(), mirror_id);
     const struct registry_point *point =
         mirror != NULL ? registry_point_over(sim_truth(), &mirror->group) : NULL;
 
-    if (is_on_trial(point) && swarm.restored_ms == 0)
+    if (is_on_trial(point) && has_copy_of(point, mirror) && swarm.restored_ms == 0)
         sim_fail("law 50: a round copies the data of %s while its update is %s", move_unit(mirror),
                  point_phase_to_string(point->phase));
 }
