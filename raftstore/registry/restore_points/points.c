@@ -234,10 +234,12 @@ static bool is_left_behind(const struct registry *registry, const struct registr
     return present == NULL || present->number <= entry->revision;
 }
 
+/* An instance that is no replica does not wait with its template: it may be running. */
 static bool holds_member(const struct registry *registry, const struct registry_point *point,
-                         const struct registry_unit *member)
+                         const struct registry_unit *member, const struct registry_unit *unit)
 {
-    const struct point_unit *entry = name_map_get(&point->units, member->name);
+    const struct point_unit *entry =
+        name_map_get(&point->units, registry_history_owner(registry, unit)->name);
 
     if (point_stops_units(point))
         return true;
@@ -272,7 +274,7 @@ const struct registry_point *registry_holding_point(const struct registry *regis
         return NULL;
     member = unit->set != 0 ? unit : registry_application_member(registry, unit->name);
     for (point = registry->open_points; point != NULL; point = point->open_next) {
-        if (point->set == member->set && holds_member(registry, point, member))
+        if (point->set == member->set && holds_member(registry, point, member, unit))
             return point;
         if (point->set != member->set && machine_id != NULL &&
             holds_outsider(registry, point, unit, machine_id))

@@ -368,6 +368,26 @@ static void an_update_warns_of_an_overfilled_machine(void **state)
     assert_has(world, "the new revision overfills alpha: 2G of 1G memory");
 }
 
+#define POOL RUNS(1) "[X-Fleet]\nReplicas=1\n"
+
+static void a_running_instance_does_not_wait_with_its_template(void **state)
+{
+    struct world *world = *state;
+    const struct registry_unit *own, *replica;
+    json_t *units =
+        json_pack("[{s:s, s:s, s:o}, {s:s, s:s}]", "name", "pool@.service", "desiredState", "inactive",
+                  "options", options_of(POOL), "name", "pool@own.service", "desiredState", "launched");
+
+    assert_int_equal(post(world, V1 "/units", json_pack("{s:o}", "units", units), NULL), 200);
+    apply(world, "{}", NULL, WEB, WIKI(2), "pool@.service", POOL, NULL);
+    own = registry_unit(world->registry, "pool@own.service");
+    replica = registry_unit(world->registry, "pool@1.service");
+    assert_null(registry_holding_point(world->registry, own, NULL));
+    assert_non_null(registry_holding_point(world->registry, replica, NULL));
+    reach(world, POINT_STOPPING, "");
+    assert_non_null(registry_holding_point(world->registry, own, NULL));
+}
+
 #define KEYED(n) WIKI(n) "[Service]\nImportCredential=key\n"
 
 static void set_key(struct world *world, const char *body)
@@ -553,6 +573,7 @@ int main(void)
         TEST_WIKI(a_forced_release_neither_starts_nor_trusts_a_rejected_revision),
         cmocka_unit_test(a_clock_decides_no_start_after_a_return),
         TEST_WIKI(a_moved_application_prunes_after_its_verdict),
+        TEST_WIKI(a_running_instance_does_not_wait_with_its_template),
         TEST_WIKI(an_update_warns_of_an_overfilled_machine),
         TEST_WIKI(a_unit_that_the_update_removes_cannot_be_kept),
         TEST_WIKI(an_aborted_update_hands_a_due_restart_back),
