@@ -311,6 +311,8 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
         rules->job.run_once || str_has_prefix(reason, "could not run on ") ||
         (rules->has_failure_limit ? rules->failure_burst > 0 : laws.has_failure_limit);
 
+    if (rules->global)
+        return true; /* It has become global, and stays on that machine, too. */
     if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
     if (str_has_prefix(reason, "could not run on ") && rules->prepare.needed &&

@@ -212,7 +212,7 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
     const struct registry_unit *unit = registry_unit(laws.truth, change->unit), *instance;
     const struct registry_revision *rollout = unit != NULL ? registry_rollout(unit) : NULL;
     const struct update_policy *policy = unit != NULL ? &unit->requirements->update : NULL;
-    size_t trying = change->n_instances;
+    size_t trying = 0;
     _cleanup_(strbuf_done) struct strbuf names = {0};
 
     for (size_t i = 0; i < change->n_instances; i++)
@@ -222,6 +222,10 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
     if (change->step != FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE || rollout == NULL ||
         rollout->number != change->revision)
         return;
+    for (size_t i = 0; i < change->n_instances; i++) {
+        instance = unit->requirements->global ? NULL : registry_unit(laws.truth, change->instances[i]);
+        trying += instance == NULL || !lacks_peer(instance);
+    }
     if (unit->requirements->global)
         trying += count_machines(unit, change);
     for (size_t i = 0;
