@@ -262,5 +262,6 @@ void registry_points_end_beginning(struct registry *registry)
             if (entry->is_switched && registry_wanted_state(unit) == UNIT_STATE_LAUNCHED)
                 entry->is_waiting = true;
         }
+        points_report_removals(registry, point);
     }
 }

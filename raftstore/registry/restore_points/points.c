@@ -490,11 +490,25 @@ void points_forget(struct registry *registry, struct registry_point *point)
     free(point);
 }
 
+void points_report_removals(struct registry *registry, const struct registry_point *point)
+{
+    NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
+        const struct registry_unit *unit = entry->is_removed ? registry_unit(registry, name_map_name(entry))
+                                                             : NULL,
+                                   *instance;
+
+        for (size_t i = 0; unit != NULL && (instance = registry_rollout_instance(registry, unit, i)) != NULL;
+             i++)
+            registry_home_touch_peers(registry, instance);
+    }
+}
+
 static void report_units(struct registry *registry, const struct registry_point *point)
 {
     const struct registry_unit *unit;
 
     registry_index_changes(registry);
+    points_report_removals(registry, point);
     point_add_instances(registry, point->set, &registry->changes.units);
     NAME_MAP_FOREACH (const struct point_unit, entry, &point->units)
         if (unit_name_is_template(name_map_name(entry)))

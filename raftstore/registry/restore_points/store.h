@@ -15,6 +15,8 @@ bool points_guards_history(const struct registry *registry, const struct registr
 struct registry_move *points_find_part(const struct registry *registry, uint64_t id);
 /* Whether the part's unit with this index has had its home there since the part was made. */
 bool points_is_at_home(const struct registry *registry, const struct registry_move *part, size_t index);
+/* Reports the users of the data of each unit that the release removes. Their binding depends on that. */
+void points_report_removals(struct registry *registry, const struct registry_point *point);
 /* The only way into another phase. It reports all units that the phase concerns. */
 void points_move(struct registry *registry, struct registry_point *point, enum point_phase phase);
 

@@ -633,6 +633,25 @@ static void a_renamed_unit_with_a_port_stays_with_its_data(void **state)
     assert_string_equal(placed_on(w, "new.service"), machine);
 }
 
+/* The world compares the leader's kept plan with a new one after each step. */
+static void a_removal_binds_the_other_users_of_the_data(void **state)
+{
+    begin_shop();
+    release("old.service", WITH_PORT(1), NULL);
+    user_submits(w, TASK,
+                 JOB "MachineOf=old.service\nMachineOf=absent.service\n[Service]\nStateDirectory=files\n",
+                 LAUNCHED);
+    pass(5000);
+    assert_null(registry_binding(w->registry, registry_unit(w->registry, TASK)));
+    first_pass_fails();
+    release(SITE, SITE_AT(2), "old.service", NULL, NULL);
+    pass(STEP_MS);
+    assert_non_null(registry_binding(w->registry, registry_unit(w->registry, TASK)));
+    reach(POINT_ENDED);
+    pass(STEP_MS);
+    assert_null(registry_binding(w->registry, registry_unit(w->registry, TASK)));
+}
+
 static void an_aborted_update_leads_no_job_away_from_its_data(void **state)
 {
     _cleanup_(freep) char *machine = NULL;
@@ -1000,6 +1019,7 @@ int main(void)
         TEST(only_a_release_starts_what_an_aborted_one_has_added),
         TEST(a_stop_waits_for_a_destroyed_unit),
         TEST(a_renamed_unit_with_a_port_stays_with_its_data),
+        TEST(a_removal_binds_the_other_users_of_the_data),
         TEST(an_aborted_update_leads_no_job_away_from_its_data),
         TEST(a_new_replica_gets_no_code_from_before_a_migration),
         TEST(no_remedy_names_a_return_that_is_refused),
