@@ -74,7 +74,7 @@ def option_lines(options: Mapping[str, Any]) -> list[str]:
 
 def start_proxies(cluster: Cluster) -> None:
     if not BUSYBOX.exists():
-        raise NotHere("busybox-static is missing: tools/setup check")
+        raise NotHere("busybox-static is missing: tools/setup containers")
     first = cluster.hosts[0]
     for host in cluster.hosts:
         prepare(host)
