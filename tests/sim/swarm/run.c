@@ -581,7 +581,7 @@ static bool awaits_lease(void)
            scheduler_lease_awaited_ms(sim_leader()->scheduler) != UINT64_MAX;
 }
 
-/* Such a move goes on only at the rollout's deadline. */
+/* Such a move goes on only at the rollout's deadline. That is over an hour while an instance is starting. */
 static bool a_move_awaits_rollout(void)
 {
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
@@ -613,7 +613,7 @@ static void wait_for_rest(void)
             switch_on(); /* The others may have no majority. */
         if (swarm_moves_go_on() || awaits_lease() || lack != NULL)
             run.changed_ms = sim.now_ms;
-        if (a_move_awaits_rollout() && until_ms < began_ms + 2 * DEADLINE_MS)
+        if (a_move_awaits_rollout() && until_ms < began_ms + 4 * DEADLINE_MS)
             until_ms += 1000;
         if (swarm_reboots_go_on() || swarm_points_go_on()) {
             switch_on();
