@@ -60,9 +60,9 @@ api POST /fleet/v1/urls '{"units": ["db.service"]}'
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
 api GET /fleet/v1/viewer-streams && upgrade /fleet/v1/viewer-streams '{"service": "charts", "port": 9000}'
 for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done
-id=$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
-api GET /fleet/v1/applications/$id && api GET /fleet/v1/survival/$id
-api GET /fleet/v1/application-status/$id?probe=yes
+api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p' >id
+id=$(cat id); api GET /fleet/v1/applications/$id && api GET /fleet/v1/survival/$id
+api GET /fleet/v1/application-status/$(cat id)?probe=yes
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
 for path in metrics metrics/units healthz readyz; do api GET /$path; done
 api POST /fleet/v1/bundle '{"requests": [{"method": "GET", "path": "/fleet/v1/level"}], "timeoutMs": 1000}'
