@@ -23,7 +23,10 @@ static size_t offset_of(const char *format, const char *at, va_list *arguments)
     if (arguments == NULL)
         return strlen(head);
     va_copy(ap, *arguments);
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* It is the beginning of a checked format. */
     text = xvasprintf(head, ap);
+#pragma GCC diagnostic pop
     va_end(ap);
     return strlen(text);
 }
