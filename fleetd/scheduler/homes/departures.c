@@ -7,8 +7,9 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 
 struct departure {
-    uint64_t until_ms; /* The leader waits no longer for the machine. */
+    uint64_t until_ms; /* Decisions wait no longer for the machine. */
     bool is_reviewed;  /* By the present decision. */
+    bool is_late;      /* The machine still had the unit at 'until_ms'. */
 };
 
 /* Only the leader begins the next attempt of a job. */
@@ -20,6 +21,15 @@ static bool may_start_on_empty_home(const struct scheduler *scheduler, const str
         return false;
     return unit->desired == UNIT_STATE_LAUNCHED && !scheduler_is_job(unit) &&
            registry_is_sticky(scheduler->registry, unit->requirements);
+}
+
+/* 'unit' may be NULL. */
+static bool awaits_machine(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
+
+    return host != NULL && !host->removed && may_start_on_empty_home(scheduler, unit) &&
+           host_may_have(host, unit->name);
 }
 
 bool departures_review(struct scheduler *scheduler, const char *name)
@@ -36,7 +46,7 @@ bool departures_review(struct scheduler *scheduler, const char *name)
         departure->until_ms = scheduler->now_ms + DEPARTURE_MAX_MS;
         scheduler_mark(scheduler, unit->name);
     }
-    if (!host_may_have(host, unit->name) || scheduler->now_ms >= departure->until_ms)
+    if (!host_may_have(host, unit->name) || departure->is_late)
         return false;
     scheduler->placing.updates_due_ms = earlier_ms(scheduler->placing.updates_due_ms, departure->until_ms);
     return true;
@@ -45,13 +55,28 @@ bool departures_review(struct scheduler *scheduler, const char *name)
 void departures_end_decision(struct scheduler *scheduler)
 {
     NAME_MAP_FOREACH (struct departure, departure, &scheduler->placing.departures) {
-        if (departure->is_reviewed) {
-            departure->is_reviewed = false;
+        const char *name = name_map_name(departure);
+        const bool awaits = awaits_machine(scheduler, registry_unit(scheduler->registry, name));
+
+        if (!departure->is_reviewed && !(departure->is_late && awaits)) {
+            scheduler_mark(scheduler, name);
+            name_map_remove(&scheduler->placing.departures, departure);
             continue;
         }
-        scheduler_mark(scheduler, name_map_name(departure));
-        name_map_remove(&scheduler->placing.departures, departure);
+        departure->is_reviewed = false;
+        if (awaits && !departure->is_late && scheduler->now_ms >= departure->until_ms) {
+            departure->is_late = true;
+            scheduler_mark(scheduler, name);
+            scheduler_replan(scheduler);
+        }
     }
+}
+
+bool departures_is_overdue(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct departure *departure = name_map_get(&scheduler->placing.departures, unit->name);
+
+    return departure != NULL && departure->is_late && awaits_machine(scheduler, unit);
 }
 
 void departures_forget(struct scheduler *scheduler)

@@ -9,15 +9,17 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* By then the machine has got the removal, and has reported any start. A slow one must not hold up the
- * decisions about other units. */
+/* A slow machine must not hold up the decisions about other units for longer. Then the departure is overdue,
+ * and the home binds the unit until the machine has removed it. */
 #define DEPARTURE_MAX_MS 2000u
 
 /* Call this for each unit that a decision is about to move. Returns whether the decision must wait. */
 bool departures_review(struct scheduler *scheduler, const char *name);
-/* Ends each departure that this decision has not reviewed. */
+/* Ends each departure that this decision has not reviewed, unless it is overdue. */
 void departures_end_decision(struct scheduler *scheduler);
 void departures_forget(struct scheduler *scheduler);
+
+bool departures_is_overdue(const struct scheduler *scheduler, const struct registry_unit *unit);
 
 /* Whether the host is to remove the unit, although it is placed there. */
 bool departures_withdraw(const struct scheduler *scheduler, const struct host *host,

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/departures.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/placement/planned_ties.h"
 #include "raftstore/registry/homes/data.h"
@@ -140,7 +141,7 @@ const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
 
     if (host != NULL && registry_is_sticky(scheduler->registry, unit->requirements) &&
         (host->state != MACHINE_READY || reported_stage(scheduler, unit, home) == HOME_USED ||
-         may_be_writing(host_report(host, unit->name))))
+         may_be_writing(host_report(host, unit->name)) || departures_is_overdue(scheduler, unit)))
         return home;
     return registry_binding(scheduler->registry, unit);
 }

@@ -15,7 +15,7 @@ extern const struct unit_batch home_uses_batch;
 extern const struct unit_batch home_stages_batch;
 
 /* Like registry_binding(). An empty home binds, too, while the unit starts or stops there, or while its
- * machine is silent: that may have started the unit. */
+ * machine is silent or late with a departure (departures.h): that may have started the unit. */
 const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
                                               const struct registry_unit *unit);
 

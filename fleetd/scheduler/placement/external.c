@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/drains/handover.h"
+#include "fleetd/scheduler/homes/departures.h"
 
 struct wanted {
     char *unit, *machine;     /* As the request names them. */
@@ -196,6 +197,34 @@ static bool check(const struct scheduler *scheduler, struct plan *plan, struct e
 }
 
 /* ---- decisions ---- */
+
+static bool asks_to_leave(const struct scheduler *scheduler, const struct external_request *request,
+                          const struct wanted *item)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, item->unit);
+    const struct registry_machine *machine = NULL;
+    _cleanup_(freep) char *why = NULL;
+
+    if (item->state != WANTED_OPEN || unit == NULL || unit->target[0] == '\0')
+        return false;
+    why = foreign_text(request, unit);
+    if (why == NULL && item->machine[0] != '\0')
+        machine = find_machine(scheduler, item->machine, &why);
+    return why == NULL && (machine == NULL || !streq(machine->id, unit->target));
+}
+
+bool scheduler_external_awaits_departure(struct scheduler *scheduler)
+{
+    const struct external_request *request;
+    bool waits = false;
+
+    DL_FOREACH (scheduler->placing.external, request)
+        for (size_t i = 0; i < request->count; i++)
+            if (asks_to_leave(scheduler, request, &request->items[i]) &&
+                departures_review(scheduler, request->items[i].unit))
+                waits = true;
+    return waits;
+}
 
 bool scheduler_next_external(struct scheduler *scheduler, struct plan *plan, struct external_placement *ret)
 {

@@ -15,6 +15,10 @@
 
 void scheduler_add_external(struct scheduler *scheduler, const struct scheduler_request *request);
 
+/* Whether the decision must wait, because an open placement takes a unit from its empty home
+ * (homes/departures.h). */
+bool scheduler_external_awaits_departure(struct scheduler *scheduler);
+
 /* What goes into the command next. Borrowed until the next call. */
 struct external_placement {
     const struct registry_unit *unit;

@@ -433,6 +433,8 @@ static void test_an_empty_home_binds_while_its_container_starts(void **state)
     assert_string_equal(placed_on(&w, DB), "a");
     refuses(&w, "a", DB, "inactive");
     advance(&w, 3 * TTL_MS);
+    lets_go(&w, "a", DB);
+    advance(&w, TTL_MS);
     assert_string_equal(placed_on(&w, DB), "b");
     world_done(&w);
 }
@@ -472,6 +474,54 @@ static void test_a_start_during_a_departure_binds_the_unit(void **state)
     assert_true(is_assigned(&w, "a", DB));
     assert_nowhere_else(&w);
     world_done(&w);
+}
+
+static void test_a_late_machine_keeps_its_unit_and_holds_up_no_other(void **state)
+{
+    struct world w;
+
+    for (unsigned has_started = 0; has_started < 2; has_started++) {
+        begin_departure(&w);
+        user_submits(&w, "web.service", PLAIN, LAUNCHED);
+        advance(&w, DEPARTURE_MAX_MS);
+        assert_string_not_equal(placed_on(&w, "web.service"), "");
+        advance(&w, 3 * TTL_MS);
+        assert_string_equal(placed_on(&w, DB), "a");
+        assert_false(is_assigned(&w, "a", DB));
+        if (has_started)
+            reports(&w, "a", DB, "active");
+        lets_go(&w, "a", DB);
+        advance(&w, TTL_MS);
+        assert_int_equal(streq(placed_on(&w, DB), "a"), has_started);
+        assert_true(is_assigned(&w, placed_on(&w, DB), DB));
+        world_done(&w);
+    }
+}
+
+static void test_another_scheduler_waits_for_a_departure(void **state)
+{
+    enum { REMOVES, STARTS, IS_LATE, OUTCOMES };
+    struct world w;
+
+    for (unsigned outcome = 0; outcome < OUTCOMES; outcome++) {
+        three_machines(&w);
+        raise_level(&w);
+        user_submits(&w, DB, STICKY "Scheduler=packer\n", LAUNCHED);
+        packer_places(&w, registry_version(w.registry), DB, "host-a");
+        refuses(&w, "a", DB, "inactive");
+        packer_places(&w, registry_version(w.registry), DB, "host-b");
+        assert_string_equal(placed_on(&w, DB), "a");
+        assert_false(is_assigned(&w, "a", DB));
+        if (outcome == STARTS)
+            reports(&w, "a", DB, "active");
+        if (outcome != IS_LATE)
+            lets_go(&w, "a", DB);
+        advance(&w, 2 * DEPARTURE_MAX_MS);
+        assert_string_equal(placed_on(&w, DB), outcome == REMOVES ? "b" : "a");
+        assert_int_equal(w.answer.count, 1);
+        assert_int_equal(streq(w.answer.items[0], ""), outcome == REMOVES);
+        world_done(&w);
+    }
 }
 
 static void test_a_departure_ends_with_its_cause(void **state)
@@ -1224,6 +1274,8 @@ int main(void)
         cmocka_unit_test(test_an_empty_home_binds_while_its_container_starts),
         cmocka_unit_test(test_a_unit_leaves_an_empty_home_after_its_machine_has_removed_it),
         cmocka_unit_test(test_a_start_during_a_departure_binds_the_unit),
+        cmocka_unit_test(test_a_late_machine_keeps_its_unit_and_holds_up_no_other),
+        cmocka_unit_test(test_another_scheduler_waits_for_a_departure),
         cmocka_unit_test(test_a_departure_ends_with_its_cause),
         cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
         cmocka_unit_test(test_a_boot_may_hide_a_first_start),
