@@ -97,6 +97,7 @@ static void report_tokens(const struct local_unit *unit, struct unit_report *rep
     report->message.ports = unit_report_ports(report, &ports);
     report->message.n_ports = ports.count;
     report->message.credentials_since = grant_newest(&granted);
+    report->message.credential_count = grant_count(&granted);
     report->message.absent_credentials = unit_report_keep(report, grant_absent_names(&granted));
     report->message.warning = unit_report_keep(report, container_warning(unit->written));
     report->message.leak = unit_report_keep(report, container_leak(unit->written));

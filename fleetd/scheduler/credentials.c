@@ -124,6 +124,23 @@ bool report_has_lost_value(const struct registry *registry, const struct registr
     return !has_value_since(&known, uses, report->details->credentials_since);
 }
 
+/* A copy gets all values at once. So if it has the newest one, it has all that were set at that time. */
+bool report_misses_restored_value(const struct registry *registry, const struct registry_unit *unit,
+                                  const struct scheduler_report *report)
+{
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+    size_t expected = 0;
+
+    if (!copy_is_up(report) || report->details->credential_count == 0 ||
+        !streq(report->hash, unit->content->hash))
+        return false;
+    registry_credentials_for(registry, &unit->requirements->credentials, &needed);
+    for (size_t i = 0; i < needed.count; i++)
+        expected +=
+            registry_credential_is_set(needed.items[i]) && !report_lacks_value(report, needed.items[i]);
+    return report->details->credential_count < expected;
+}
+
 bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential)
 {
     return registry_credential_is_set(credential) && report != NULL &&
@@ -137,7 +154,9 @@ static bool lacks_value_on(const struct scheduler *scheduler, const struct regis
     const struct scheduler_report *report = scheduler_report(scheduler, machine_id, unit->name);
 
     if (!report_lacks_value(report, credential))
-        return registry_credential_is_set(credential) && report_has_lost_value(registry, unit, report);
+        return registry_credential_is_set(credential) &&
+               (report_has_lost_value(registry, unit, report) ||
+                report_misses_restored_value(registry, unit, report));
     return copy_is_up(report) || (unit->desired == UNIT_STATE_LOADED &&
                                   scheduler_machine_state(scheduler, machine_id) != MACHINE_READY);
 }

@@ -41,9 +41,13 @@ char *credentials_missing_for(const struct registry *registry, const struct requ
     "the newer one: fleetctl set-credential)"
 
 /* Whether the copy runs with a value that a restore or recovery has lost. Its report does not say of which
- * credential. 'report' may be NULL in both functions. */
+ * credential. 'report' may be NULL in these three functions. */
 bool report_has_lost_value(const struct registry *registry, const struct registry_unit *unit,
                            const struct scheduler_report *report);
+/* Whether the copy has begun while a credential was removed, and a restore or recovery has lost that removal.
+ */
+bool report_misses_restored_value(const struct registry *registry, const struct registry_unit *unit,
+                                  const struct scheduler_report *report);
 /* Whether the copy's values are older than the credential's. */
 bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential);
 /* Whether the unit runs with another value on any machine, or systemd would start it so on an unreachable

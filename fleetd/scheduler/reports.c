@@ -50,9 +50,13 @@ static const struct field detail_texts[] = {
 };
 
 static const struct field detail_numbers[] = {
-    {DETAIL(late_surge), sizeof(uint64_t)},        {DETAIL(url_order), sizeof(uint64_t)},
-    {DETAIL(deferred), sizeof(uint64_t)},          {DETAIL(restarted_wall_ms), sizeof(uint64_t)},
-    {DETAIL(credentials_since), sizeof(uint64_t)}, {0},
+    {DETAIL(late_surge), sizeof(uint64_t)},
+    {DETAIL(url_order), sizeof(uint64_t)},
+    {DETAIL(deferred), sizeof(uint64_t)},
+    {DETAIL(restarted_wall_ms), sizeof(uint64_t)},
+    {DETAIL(credentials_since), sizeof(uint64_t)},
+    {DETAIL(credential_count), sizeof(uint32_t)},
+    {0},
 };
 
 static const struct report_details no_details = REPORT_NO_DETAILS;

@@ -43,6 +43,7 @@ struct report_details {
     uint64_t restarted_wall_ms; /* The latest restart, by the machine's clock; 0: unknown. */
     char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
     uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
+    uint32_t credential_count;  /* As in UnitReport. */
     char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
     char *warning;              /* About its container, for people; or "". */
     char *refused;              /* As in UnitReport. */

@@ -121,6 +121,15 @@ uint64_t grant_newest(const struct strlist *tokens)
     return newest;
 }
 
+uint32_t grant_count(const struct strlist *tokens)
+{
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < tokens->count; i++)
+        count += grant_since(tokens->items[i]) != 0;
+    return count;
+}
+
 char *grant_absent_names(const struct strlist *tokens)
 {
     struct strbuf names = {0};

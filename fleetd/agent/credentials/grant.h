@@ -43,7 +43,8 @@ char *grant_mount(const char *unit, const struct strlist *tokens, const struct c
 void grant_write(const struct strlist *tokens, const struct credential_uses *uses, const char *directory,
                  struct written_unit *unit);
 
-/* What a machine reports: the newest value, and the absent names with blanks between them. The caller owns
- * the text. */
+/* What a machine reports: the newest value, the number of values, and the absent names with blanks between
+ * them. The caller owns the text. */
 uint64_t grant_newest(const struct strlist *tokens);
+uint32_t grant_count(const struct strlist *tokens);
 char *grant_absent_names(const struct strlist *tokens);

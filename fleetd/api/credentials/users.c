@@ -121,6 +121,10 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
                               report->details->absent_credentials));
     if (report_has_lost_value(api_registry(request), stored, report))
         add_warning(warnings, xstrdup(LOST_VALUE_TEXT));
+    if (report_misses_restored_value(api_registry(request), stored, report))
+        add_warning(warnings,
+                    xstrdup("it is outdated: it gets a credential from the backup at its next restart "
+                            "(fleetctl restart)"));
     registry_credentials_for(api_registry(request), &stored->requirements->credentials, &needed);
     for (size_t i = 0; i < needed.count && copy_is_up(report); i++) {
         const struct registry_credential *credential = needed.items[i],

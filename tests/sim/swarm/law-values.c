@@ -22,15 +22,6 @@ static bool is_restart_open(const struct registry_unit *unit, const struct sim_h
            sim_cannot_prepare(unit->requirements, host) || sim_awaits_preparation(unit);
 }
 
-/* Whether the copy has begun while the credential was removed, in the changes that a restore has lost. */
-static bool began_without(const struct sim_unit *process, const struct registry_credential *credential)
-{
-    for (size_t i = 0; i < process->credentials.count; i++)
-        if (strstr(process->credentials.items[i], strchr(credential->name, '.') ?: "") != NULL)
-            return false;
-    return process->first_began_ms <= swarm.restored_ms;
-}
-
 static void check_value(const struct sim_host *host, const struct sim_unit *process,
                         const struct registry_credential *credential)
 {
@@ -45,7 +36,7 @@ static void check_value(const struct sim_host *host, const struct sim_unit *proc
         !is_restart_open(unit, host))
         sim_fail("law 37: %s runs on %s without the present value of %s", unit->name, host->name,
                  credential->name);
-    if (process->state == SIM_ACTIVE && !began_without(process, credential) &&
+    if (process->state == SIM_ACTIVE &&
         !scheduler_lacks_value(sim_leader()->scheduler, sim_truth(), unit, credential))
         sim_fail("law 37: %s runs on %s with an old value of %s, and is not listed as outdated", unit->name,
                  host->name, credential->name);

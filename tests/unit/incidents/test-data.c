@@ -2,6 +2,8 @@
 /* Incidents with restored backups, and with units that could run apart from their data. */
 #include <config.h>
 
+#include "fleetd/scheduler/credentials.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/events/problems.h"
 #include "tests/unit/support/incident.h"
 
@@ -62,6 +64,29 @@ static void a_start_by_the_lease_hides_no_lost_value(unsigned variant)
     assert_non_null(process_on(3, DB));
     has_lost_value = str_has_suffix(process_on(3, DB)->credentials.items[0], "lost");
     assert_int_equal(registry_problem(sim_truth(), "credential-missing", DB, "") != NULL, has_lost_value);
+}
+
+/* The copy has the newest value of the backup, so only their number tells that it lacks an older one. */
+static void a_restored_credential_outdates_a_copy_without_it(unsigned variant)
+{
+    const bool restarts = variant % 2 == 0;
+    struct strbuf backup = {0};
+
+    set_credential("key.a", "older");
+    set_credential("key.b", "newer");
+    apply(DB, SERVICE(1) "ImportCredential=key.*\n" X_FLEET "MachineID=h03\n");
+    pass(REST_MS);
+    sim_backup_make(&backup);
+    request("DELETE", "credentials/key.a?force=yes", json_object());
+    if (restarts)
+        restart(DB, true);
+    pass(REST_MS);
+    restore(&backup, "123");
+    assert_int_equal(process_on(3, DB)->credentials.count, restarts ? 1 : 2);
+    assert_int_equal(scheduler_lacks_value(sim_leader()->scheduler, sim_truth(),
+                                           registry_unit(sim_truth(), DB),
+                                           registry_credential(sim_truth(), "key.a")),
+                     restarts);
 }
 
 /* The host has started a later revision, which has failed. That says nothing of the backup's revision. */
@@ -164,6 +189,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         INCIDENT(a_restore_brings_a_lease_back, 2),
         INCIDENT(a_start_by_the_lease_hides_no_lost_value, 16),
+        INCIDENT(a_restored_credential_outdates_a_copy_without_it, 2),
         INCIDENT(a_failed_unit_waits_for_its_job_after_a_restore, 2),
         INCIDENT(a_move_off_a_dead_home_records_the_interrupted_job, 4),
         INCIDENT(a_unit_that_has_returned_since_the_backup_keeps_its_home, 2),
