@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/name_set.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/releases/releases.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/restore_points/store.h"
@@ -36,10 +37,8 @@ int registry_points_refuse_busy(struct registry *registry, const struct registry
 bool point_forbids_keeping(const struct registry *registry, const struct registry_point *point,
                            const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired)
 {
-    const struct point_unit *entry =
-        name_map_get(&point->units, registry_history_owner(registry, unit)->name);
-
-    if (entry == NULL || !entry->is_removed || point->outcome != POINT_UNDECIDED)
+    if (!registry_awaits_removal(registry, registry_history_owner(registry, unit)->name) ||
+        point->outcome != POINT_UNDECIDED)
         return false;
     return has_file || (desired != FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
                         registry_state_of(desired) > registry_wanted_state(unit));
