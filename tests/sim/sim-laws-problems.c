@@ -113,7 +113,8 @@ static const char *check_unit(const struct scheduler *scheduler, const struct re
         return NULL;
     if (condition == NOT_AS_WANTED && problem == NULL)
         return UNLIKE("%s is not as wanted, and has no problem", unit->name);
-    if (problem != NULL && problem->kind == PROBLEM_UNIT_CONFLICT && unit->desired == UNIT_STATE_INACTIVE)
+    if (problem != NULL && problem->kind == PROBLEM_UNIT_CONFLICT && unit->desired == UNIT_STATE_INACTIVE &&
+        strstr(problem->reason, "forms a cycle") != NULL)
         return NULL; /* A later replica may close a cycle with a file that is only stored. */
     if (condition == AS_WANTED && problem != NULL)
         return UNLIKE("%s is as wanted, and has the problem %s: %s", unit->name,

@@ -9,8 +9,7 @@
 #include "fleetd/scheduler/problems/problems.h"
 #include "raftstore/registry/reboots/reboots.h"
 
-#define SEARCH_MS        5000u  /* Between two searches for a machine, and two checks of the fit. */
-#define DOUBT_MS         60000u /* A machine may be silent or full for this long, as during a reboot. */
+#define SEARCH_MS        5000u         /* Between two searches for a machine, and two checks of the fit. */
 #define REFUSAL_MS       (60 * 60000u) /* A machine that could not run the units is avoided for this long. */
 #define FULL_REFUSAL_MS  (10 * 60000u) /* The same for one that had no space. */
 #define PREPARE_RETRY_MS 60000u
@@ -424,7 +423,8 @@ static bool is_retiring(const struct scheduler *scheduler, const struct registry
 {
     const struct registry_move *move = mirror_busy_move(scheduler->registry, mirror);
 
-    return move != NULL && streq(move->from, mirror->to) && scheduler->now_ms < run->sessions_ms + DOUBT_MS;
+    return move != NULL && streq(move->from, mirror->to) &&
+           scheduler->now_ms < run->sessions_ms + MIRROR_DOUBT_MS;
 }
 
 void mirror_review_machine(struct scheduler *scheduler, const struct registry_move *mirror,
@@ -461,6 +461,6 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
         registry_move_of(scheduler->registry, move_unit(mirror)) == NULL &&
         (is_removed || (is_avoided && run->copy.is_current) || machine->lost_confirmed ||
          machine->availability == MACHINE_DRAINING || (run->copy.is_current && !run->copy.exists) ||
-         run->lack.text[0] != '\0' || scheduler->now_ms >= run->doubted_ms + DOUBT_MS))
+         run->lack.text[0] != '\0' || scheduler->now_ms >= run->doubted_ms + MIRROR_DOUBT_MS))
         replace(scheduler, mirror, run, out);
 }

@@ -4,6 +4,8 @@
 
 #include "fleetd/scheduler/mirrors/state.h"
 
+#define MIRROR_DOUBT_MS 60000u /* A machine may be silent or full for this long, as during a reboot. */
+
 /* Proposes a change of a mirror or a move, unless another one is in flight. Returns whether it has. */
 bool mirror_propose(struct scheduler *scheduler, Fleet__ChangeMove body, struct effects *out);
 bool mirror_propose_machine(struct scheduler *scheduler, const char *unit, const char *machine_id,

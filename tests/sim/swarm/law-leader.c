@@ -9,7 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/mirrors/state.h"
+#include "fleetd/scheduler/mirrors/choice.h"
 #include "raftstore/registry/events/problems.h"
 #include "raftstore/registry/move/moves.h"
 #include "tests/sim/swarm/swarm.h"
@@ -76,7 +76,7 @@ static bool awaits_other_mirror(const struct registry_unit *unit)
     const struct mirror_run *run = mirror != NULL ? mirror_run_find(sim_leader()->scheduler, mirror) : NULL;
 
     return run != NULL && run->doubted_ms != 0 &&
-           sim_leader()->scheduler->now_ms < run->doubted_ms + 60000 + AFTER_MS;
+           sim_leader()->scheduler->now_ms < run->doubted_ms + MIRROR_DOUBT_MS + AFTER_MS;
 }
 
 /* Adds "KIND UNIT" for the problems of mirrors that time alone may change. The next round may end
