@@ -314,18 +314,23 @@ bool registry_precedes_migration(const struct registry *registry, const struct r
     return false;
 }
 
+static bool took_revision_back(const struct registry *registry, const struct registry_point *point,
+                               const struct registry_unit *unit, const struct registry_revision *revision)
+{
+    const struct point_unit *entry = point->set == unit->set ? entry_of(registry, point, unit) : NULL;
+
+    if (entry == NULL || (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE))
+        return false;
+    return revision->number > entry->revision && revision->since < point->verdict_version &&
+           !streq(revision->content->hash, entry->hash);
+}
+
 bool registry_was_taken_back(const struct registry *registry, const struct registry_unit *unit,
                              const struct registry_revision *revision)
 {
-    for (const struct registry_point *point = registry->points; point != NULL; point = point->next) {
-        const struct point_unit *entry = point->set == unit->set ? entry_of(registry, point, unit) : NULL;
-
-        if (entry == NULL || (point->outcome != POINT_RETURNED && point->outcome != POINT_UNDONE))
-            continue;
-        if (revision->number > entry->revision && revision->since < point->verdict_version &&
-            !streq(revision->content->hash, entry->hash))
+    for (const struct registry_point *point = registry->points; point != NULL; point = point->next)
+        if (took_revision_back(registry, point, unit, revision))
             return true;
-    }
     return false;
 }
 
@@ -357,15 +362,24 @@ static bool has_successor(const struct registry_point *point, const char *unit)
     return false;
 }
 
+static bool guards_unit(const struct registry *registry, const struct registry_point *point,
+                        const struct point_unit *entry, const struct registry_unit *unit)
+{
+    if (may_have_migrated(point))
+        return entry->is_changed && unit->revision_count > 0 &&
+               unit->revisions[0].number <= entry->revision && !has_successor(point, unit->name);
+    for (size_t i = 0; i < unit->revision_count; i++)
+        if (took_revision_back(registry, point, unit, &unit->revisions[i]))
+            return true;
+    return false;
+}
+
 bool points_guards_history(const struct registry *registry, const struct registry_point *point)
 {
-    if (!may_have_migrated(point))
-        return false;
     NAME_MAP_FOREACH (const struct point_unit, entry, &point->units) {
         const struct registry_unit *unit = registry_unit(registry, name_map_name(entry));
 
-        if (entry->is_changed && unit != NULL && unit->revision_count > 0 &&
-            unit->revisions[0].number <= entry->revision && !has_successor(point, unit->name))
+        if (unit != NULL && guards_unit(registry, point, entry, unit))
             return true;
     }
     return false;

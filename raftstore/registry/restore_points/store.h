@@ -9,7 +9,8 @@
 /* Appends a point in this phase, with empty texts. */
 struct registry_point *points_append(struct registry *registry, uint64_t id, enum point_phase phase);
 void points_forget(struct registry *registry, struct registry_point *point);
-/* Whether only this point says that a revision in a unit's history precedes a migration. */
+/* Whether only this point says that a revision in a unit's history precedes a migration, or was taken
+ * back. */
 bool points_guards_history(const struct registry *registry, const struct registry_point *point);
 /* NULL: the move with this id is deleted, or is no part. */
 struct registry_move *points_find_part(const struct registry *registry, uint64_t id);

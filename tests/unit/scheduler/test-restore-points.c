@@ -1002,6 +1002,17 @@ static void an_outcome_lasts_as_long_as_its_release(void **state)
     }
 }
 
+static void a_return_is_known_as_long_as_the_revisions_that_it_took_back(void **state)
+{
+    const struct registry_unit *extra;
+
+    undo_a_healthy_release(PLAIN_AT(1), PLAIN_AT(2));
+    releases("gggggggggggggggggggggggggggggggg");
+    extra = registry_unit(w->registry, EXTRA);
+    assert_piece(registry_revision_before(extra)->content->text, "VERSION=2");
+    assert_true(registry_was_taken_back(w->registry, extra, registry_revision_before(extra)));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -1035,6 +1046,7 @@ int main(void)
         TEST(failed_data_is_a_warning_without_parts),
         TEST(a_return_advises_no_second_rollback),
         TEST(an_outcome_lasts_as_long_as_its_release),
+        TEST(a_return_is_known_as_long_as_the_revisions_that_it_took_back),
         cmocka_unit_test_teardown(test_an_update_leaves_a_move_its_preparation, teardown),
     };
 
