@@ -341,8 +341,9 @@ int check_open_point(struct unit_changes *changes, struct unit_change *change, s
     if (point == NULL)
         return 0;
     if (change_is_new(change) ||
-        (change->before != NULL && point_forbids_keeping(changes->registry, point, change->before,
-                                                         change->requirements != NULL, change->desired)))
+        (change->before != NULL &&
+         point_forbids_keeping(changes->registry, point, change->before, change->requirements != NULL,
+                               change->desired, change->scales ? change->replicas : 0)))
         return err_set(err, -EBUSY, POINT_IS_BUSY, name, name);
     return 0;
 }

@@ -35,13 +35,15 @@ int registry_points_refuse_busy(struct registry *registry, const struct registry
 }
 
 bool point_forbids_keeping(const struct registry *registry, const struct registry_point *point,
-                           const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired)
+                           const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired,
+                           unsigned replicas)
 {
     if (!registry_awaits_removal(registry, registry_history_owner(registry, unit)->name) ||
         point->outcome != POINT_UNDECIDED)
         return false;
-    return has_file || (desired != FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
-                        registry_state_of(desired) > registry_wanted_state(unit));
+    return has_file || replicas > registry_replicas_goal(unit) ||
+           (desired != FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
+            registry_state_of(desired) > registry_wanted_state(unit));
 }
 
 /* A user may still stop, restart, scale and destroy units. */
@@ -64,7 +66,8 @@ int registry_points_check_change(struct registry *registry, const Fleet__UnitCha
         return 0;
     if (unit == NULL || change->begins_point || set_after(unit, change) != unit->set ||
         (change->has_text && !has_text(registry_wanted_content(unit), change)) ||
-        point_forbids_keeping(registry, point, unit, change->has_text, change->desired))
+        point_forbids_keeping(registry, point, unit, change->has_text, change->desired,
+                              change->scale ? change->replicas : 0))
         return registry_points_refuse_busy(registry, point);
     return 0;
 }

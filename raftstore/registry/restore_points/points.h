@@ -104,9 +104,11 @@ bool point_has_old_files(const struct registry_point *point); /* Again, after a 
 
 /* ---- beginning.c ---- */
 
-/* Whether a change would apply or start a unit that the open update is going to remove. */
+/* Whether a change would apply, start or scale up a unit that the open update is going to remove. 'replicas'
+ * is 0 unless it scales. */
 bool point_forbids_keeping(const struct registry *registry, const struct registry_point *point,
-                           const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired);
+                           const struct registry_unit *unit, bool has_file, Fleet__DesiredState desired,
+                           unsigned replicas);
 
 /* ---- points.c ---- */
 

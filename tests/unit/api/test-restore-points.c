@@ -388,6 +388,27 @@ static void a_running_instance_does_not_wait_with_its_template(void **state)
     assert_non_null(registry_holding_point(world->registry, own, NULL));
 }
 
+static void a_template_that_the_update_removes_gets_no_more_replicas(void **state)
+{
+    static const struct {
+        int replicas;
+        unsigned status;
+    } rows[] = {{2, 409}, {1, 200}, {0, 200}};
+    struct world *world = *state;
+
+    apply(world, "{}", NULL, WEB, WIKI(3), "pool@.service", POOL, NULL);
+    reach(world, POINT_KEPT, "");
+    apply_second(world, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        json_t *body =
+            json_pack("{s:[{s:s, s:i}]}", "units", "name", "pool@.service", "replicas", rows[i].replicas);
+
+        assert_int_equal(post(world, V1 "/units", body, NULL), rows[i].status);
+        if (rows[i].status == 409)
+            assert_has(world, "wiki/ is being updated in one stop");
+    }
+}
+
 #define KEYED(n) WIKI(n) "[Service]\nImportCredential=key\n"
 
 static void set_key(struct world *world, const char *body)
@@ -574,6 +595,7 @@ int main(void)
         cmocka_unit_test(a_clock_decides_no_start_after_a_return),
         TEST_WIKI(a_moved_application_prunes_after_its_verdict),
         TEST_WIKI(a_running_instance_does_not_wait_with_its_template),
+        TEST_WIKI(a_template_that_the_update_removes_gets_no_more_replicas),
         TEST_WIKI(an_update_warns_of_an_overfilled_machine),
         TEST_WIKI(a_unit_that_the_update_removes_cannot_be_kept),
         TEST_WIKI(an_aborted_update_hands_a_due_restart_back),
