@@ -240,7 +240,12 @@ class Host:
                    f"{self.name}: systemd to answer")
         if not self.is_up:
             raise LabError(f"{self.name} died while booting: {self._console()}")
-        state = self.systemctl("is-system-running", "--wait", check=False, timeout=BOOT_DEADLINE_S)
+        try:
+            state = self.systemctl("is-system-running", "--wait", check=False, timeout=BOOT_DEADLINE_S)
+        except subprocess.TimeoutExpired:
+            if self.is_active("default.target"):
+                return  # systemd also waits for units that were started meanwhile, such as a database that recovers.
+            raise
         if state.stdout.strip() not in ("running", "degraded"):
             raise LabError(f"{self.name} is {state.stdout.strip()!r} after booting: {state.stderr.strip()}")
 
