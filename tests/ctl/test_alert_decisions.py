@@ -103,6 +103,10 @@ def down(unit: str, *causes: Json, since: int = 0) -> Json:
     return fault("site-down", unit, since=since, causes=references)
 
 
+def kept(*parts: str) -> Json:
+    return fault("old-data-kept", "db", since=-5000, parts=parts)
+
+
 def listed(*problems: Json, settled: bool = True, lost: int = 0) -> Json:
     return {"problems": problems, "settled": settled,
             "failovers": [FAILOVER | {"number": number, "unit": f"db{number}"} for number in range(lost)]}
@@ -148,6 +152,9 @@ def test_alerts_tell_an_outage_once_and_resolve_nothing_early(b: Bench) -> None:
         ("the units of a lost machine fill another one's disk",
          {0: listed(host), 50: listed(host, fault("disk-low", host="b", since=50)), 100: listed(host), 200: WELL},
          ["10 ERROR: machine-lost a", "220 RESOLVED: machine-lost a"]),
+        ("a machine returns with a further copy of old data",
+         {0: listed(kept("1")), 50: listed(kept("1"), host), 200: listed(kept("1", "2"))},
+         ["10 WARNING: old-data-kept db", "60 ERROR: machine-lost a", "220 RESOLVED: machine-lost a; WARNING: old-data-kept db"]),
         # These replay public reports about other alerting tools.
         ("prometheus/alertmanager#2754: an alert that was sent, and is inhibited later, is never resolved",
          {0: listed(db), 50: listed(down("web", db), db), 100: WELL},

@@ -5,6 +5,7 @@
 #
 #   problem    as it was last listed
 #   seen       when it became news
+#   renewed    when it became news again; null: it has not
 #   isListed   whether the latest response has it
 #   unlisted   since when the responses lack it; null: they have it
 #   gone       since when the responses show that it has ended; null: they do not
@@ -52,7 +53,8 @@ def is_partial: any(.problems[]; is_blind) or .leftOut > 0;
 def listed_entry($old; $now):
     ({parts: ($old.problem.parts // [])} + .) as $problem
     | ($old == null or ($problem | topics) - ($old.problem | topics) != [] or (is_host and $old.gone != null)) as $is_news
-    | $old + {$problem, isListed: true, unlisted: null, gone: null} + (if $is_news then {seen: $now, told: null} else {} end);
+    | $old + {$problem, isListed: true, unlisted: null, gone: null} + (if $is_news then {seen: $now, told: null} else {} end)
+    | if $is_news and $old != null then .renewed = $now else . end;
 
 # The one rule for RESOLVED: a problem is gone only if a complete list has nothing that continues it, of any severity.
 def updated_entries($before; $settings):

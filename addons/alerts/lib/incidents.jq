@@ -30,10 +30,10 @@ def EFFECTS_LISTED: 6;
 
 def is_of_host: .incident // "" | startswith("machine ");
 
-# Whether the entry's problem may be an effect of the machine's, whose entry is $host.
+# Whether the entry's problem may be an effect of the machine's, whose entry is $host. An old problem counts from its latest news.
 def follows($host):
     .problem as $problem
-    | (($problem.since // 0) - ($host.problem.since // 0)) as $after_ms
+    | (if .renewed != null then 1000 * (.renewed - $host.seen) else ($problem.since // 0) - ($host.problem.since // 0) end) as $after_ms
     | if $problem | is_blind or is_about_receivers then false
       elif $problem.unit == "" and $problem.machineID == $host.problem.machineID then true
       elif any($problem.causes[]?; problem_key == ($host.problem | problem_key)) then true
