@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/homes/departures.h"
+#include "fleetd/scheduler/homes/uses.h"
 
 struct wanted {
     char *unit, *machine;     /* As the request names them. */
@@ -207,6 +208,8 @@ static bool asks_to_leave(const struct scheduler *scheduler, const struct extern
 
     if (item->state != WANTED_OPEN || unit == NULL || unit->target[0] == '\0')
         return false;
+    if (unit->generation > request->index || scheduler_binding(scheduler, unit) != NULL)
+        return false; /* A request that will be refused must not stop a start. */
     why = foreign_text(request, unit);
     if (why == NULL && item->machine[0] != '\0')
         machine = find_machine(scheduler, item->machine, &why);

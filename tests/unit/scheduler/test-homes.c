@@ -498,17 +498,35 @@ static void test_a_late_machine_keeps_its_unit_and_holds_up_no_other(void **stat
     }
 }
 
+static void packer_places_on_empty_home(struct world *w)
+{
+    with_podman(w);
+    raise_level(w);
+    user_submits(w, DB, ROWS("db", "Volume=rows:/data\n") "[X-Fleet]\nScheduler=packer\n", LAUNCHED);
+    packer_places(w, registry_version(w->registry), DB, "host-a");
+    refuses(w, "a", DB, "inactive");
+}
+
+static void test_another_scheduler_stops_no_start_on_an_empty_home(void **state)
+{
+    struct world w;
+
+    packer_places_on_empty_home(&w);
+    reports_sub(&w, "a", DB, "activating", "start");
+    packer_places(&w, registry_version(w.registry), DB, "host-b");
+    assert_true(is_assigned(&w, "a", DB));
+    assert_int_equal(w.answer.count, 1);
+    assert_string_not_equal(w.answer.items[0], "");
+    world_done(&w);
+}
+
 static void test_another_scheduler_waits_for_a_departure(void **state)
 {
     enum { REMOVES, STARTS, IS_LATE, OUTCOMES };
     struct world w;
 
     for (unsigned outcome = 0; outcome < OUTCOMES; outcome++) {
-        three_machines(&w);
-        raise_level(&w);
-        user_submits(&w, DB, STICKY "Scheduler=packer\n", LAUNCHED);
-        packer_places(&w, registry_version(w.registry), DB, "host-a");
-        refuses(&w, "a", DB, "inactive");
+        packer_places_on_empty_home(&w);
         packer_places(&w, registry_version(w.registry), DB, "host-b");
         assert_string_equal(placed_on(&w, DB), "a");
         assert_false(is_assigned(&w, "a", DB));
@@ -1275,6 +1293,7 @@ int main(void)
         cmocka_unit_test(test_a_unit_leaves_an_empty_home_after_its_machine_has_removed_it),
         cmocka_unit_test(test_a_start_during_a_departure_binds_the_unit),
         cmocka_unit_test(test_a_late_machine_keeps_its_unit_and_holds_up_no_other),
+        cmocka_unit_test(test_another_scheduler_stops_no_start_on_an_empty_home),
         cmocka_unit_test(test_another_scheduler_waits_for_a_departure),
         cmocka_unit_test(test_a_departure_ends_with_its_cause),
         cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
