@@ -165,7 +165,7 @@ static bool is_due(const struct scheduler *scheduler, const struct drain *drain,
 static bool awaits_departure(struct scheduler *scheduler, const struct drain *drain)
 {
     const struct plan *plan = drain != NULL ? drain->plan : scheduler_plan(scheduler);
-    bool waits = drain == NULL && scheduler_external_awaits_departure(scheduler);
+    bool waits = false;
 
     for (size_t i = 0; i < plan->change_count; i++)
         if ((drain == NULL || is_due(scheduler, drain, i)) &&

@@ -199,45 +199,20 @@ static bool check(const struct scheduler *scheduler, struct plan *plan, struct e
 
 /* ---- decisions ---- */
 
-static bool asks_to_leave(const struct scheduler *scheduler, const struct external_request *request,
-                          const struct wanted *item)
-{
-    const struct registry_unit *unit = registry_unit(scheduler->registry, item->unit);
-    const struct registry_machine *machine = NULL;
-    _cleanup_(freep) char *why = NULL;
-
-    if (item->state != WANTED_OPEN || unit == NULL || unit->target[0] == '\0')
-        return false;
-    if (unit->generation > request->index || scheduler_binding(scheduler, unit) != NULL)
-        return false; /* A request that will be refused must not stop a start. */
-    why = foreign_text(request, unit);
-    if (why == NULL && item->machine[0] != '\0')
-        machine = find_machine(scheduler, item->machine, &why);
-    return why == NULL && (machine == NULL || !streq(machine->id, unit->target));
-}
-
-bool scheduler_external_awaits_departure(struct scheduler *scheduler)
-{
-    const struct external_request *request;
-    bool waits = false;
-
-    DL_FOREACH (scheduler->placing.external, request)
-        for (size_t i = 0; i < request->count; i++)
-            if (asks_to_leave(scheduler, request, &request->items[i]) &&
-                departures_review(scheduler, request->items[i].unit))
-                waits = true;
-    return waits;
-}
-
 bool scheduler_next_external(struct scheduler *scheduler, struct plan *plan, struct external_placement *ret)
 {
     struct external_request *request;
+    bool waits = false;
 
     DL_FOREACH (scheduler->placing.external, request) {
         while (request->at < request->count) {
             struct wanted *item = &request->items[request->at++];
 
             if (item->state != WANTED_OPEN || !check(scheduler, plan, request, item))
+                continue;
+            if (departures_review(scheduler, item->unit))
+                waits = true;
+            if (waits) /* The later ones may need the room that this one leaves. */
                 continue;
             item->state = WANTED_PROPOSED;
             *ret = (struct external_placement){.unit = registry_unit(scheduler->registry, item->unit),
@@ -246,6 +221,8 @@ bool scheduler_next_external(struct scheduler *scheduler, struct plan *plan, str
             return true;
         }
     }
+    DL_FOREACH (scheduler->placing.external, request)
+        request->at = 0;
     return false;
 }
 

@@ -15,10 +15,6 @@
 
 void scheduler_add_external(struct scheduler *scheduler, const struct scheduler_request *request);
 
-/* Whether the decision must wait, because an open placement takes a unit from its empty home
- * (homes/departures.h). */
-bool scheduler_external_awaits_departure(struct scheduler *scheduler);
-
 /* What goes into the command next. Borrowed until the next call. */
 struct external_placement {
     const struct registry_unit *unit;
@@ -26,7 +22,8 @@ struct external_placement {
 };
 
 /* Finds the next open placement that is possible, and puts it into 'plan', which assumes that all else in the
- * command was carried out. False: there is none left. */
+ * command was carried out. False: there is none left, or the rest stays open until a unit has left its empty
+ * home (homes/departures.h). */
 bool scheduler_next_external(struct scheduler *scheduler, struct plan *plan, struct external_placement *ret);
 
 /* The outcome of the command is known. */

@@ -520,6 +520,40 @@ static void test_another_scheduler_stops_no_start_on_an_empty_home(void **state)
     world_done(&w);
 }
 
+static void test_a_refused_request_of_another_scheduler_begins_no_departure(void **state)
+{
+    struct world w;
+
+    packer_places_on_empty_home(&w);
+    user_submits(&w, "rival.service", PLAIN "[X-Fleet]\nScheduler=packer\nConflicts=" DB "\n", LAUNCHED);
+    packer_places(&w, registry_version(w.registry), "rival.service", "host-b");
+    packer_places(&w, registry_version(w.registry), DB, "host-b");
+    assert_true(is_assigned(&w, "a", DB));
+    assert_int_equal(w.answer.count, 1);
+    assert_non_null(strstr(w.answer.items[0], "rival.service"));
+    world_done(&w);
+}
+
+static void test_a_placement_waits_for_the_departure_that_makes_room(void **state)
+{
+    struct world w;
+
+    for (unsigned starts = 0; starts < 2; starts++) {
+        packer_places_on_empty_home(&w);
+        user_submits(&w, "rival.service", PLAIN "[X-Fleet]\nScheduler=packer\nConflicts=" DB "\n", LAUNCHED);
+        packer_places_both(&w, registry_version(w.registry), DB, "host-b", "rival.service", "host-a");
+        assert_string_equal(placed_on(&w, "rival.service"), "");
+        if (starts)
+            reports(&w, "a", DB, "active");
+        lets_go(&w, "a", DB);
+        advance(&w, 2 * DEPARTURE_MAX_MS);
+        assert_string_equal(placed_on(&w, DB), starts ? "a" : "b");
+        assert_string_equal(placed_on(&w, "rival.service"), starts ? "" : "a");
+        assert_int_equal(w.answer.count, 2);
+        world_done(&w);
+    }
+}
+
 static void test_another_scheduler_waits_for_a_departure(void **state)
 {
     enum { REMOVES, STARTS, IS_LATE, OUTCOMES };
@@ -1295,6 +1329,8 @@ int main(void)
         cmocka_unit_test(test_a_late_machine_keeps_its_unit_and_holds_up_no_other),
         cmocka_unit_test(test_another_scheduler_stops_no_start_on_an_empty_home),
         cmocka_unit_test(test_another_scheduler_waits_for_a_departure),
+        cmocka_unit_test(test_a_refused_request_of_another_scheduler_begins_no_departure),
+        cmocka_unit_test(test_a_placement_waits_for_the_departure_that_makes_room),
         cmocka_unit_test(test_a_departure_ends_with_its_cause),
         cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
         cmocka_unit_test(test_a_boot_may_hide_a_first_start),
