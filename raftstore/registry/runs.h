@@ -21,6 +21,9 @@
 #define RUNS_MAX        10u /* For each unit. */
 #define INVOCATION_SIZE 16
 
+/* The reason of a run that another one has followed at once. Leaders rely on it, so it must not change. */
+#define RUN_REASON_RESTARTED "it was restarted"
+
 struct registry_unit;
 
 enum run_result {

@@ -235,6 +235,8 @@ static void call_get(struct systemd *systemd, const sd_bus_message *m, sd_bus_me
         sim_message_add_number(reply, unit->began_wall_ms * 1000);
     } else if (streq(m->values[1].text, "InvocationID")) {
         sim_message_add_number(reply, unit->run);
+    } else if (streq(m->values[1].text, "Result")) {
+        sim_message_add_text(reply, unit->state == SIM_FAILED ? "exit-code" : "success");
     } else {
         sim_message_add_text(reply, "");
         sim_message_add_text(reply, "");

@@ -7,7 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/str.h"
+#include "base/utf8.h"
 
 #define FAILED_BESIDE                                                                    \
     1 /* The exit status if not ExecStart= has failed, but a command before or after it. \
@@ -45,7 +48,7 @@ bool run_end_allows_success(const char *result)
     return streq(result, "success") || streq(result, "exit-code") || streq(result, "signal");
 }
 
-void run_end_explain(const struct run_end *end, struct agent_run *run)
+static void explain_result(const struct run_end *end, struct agent_run *run)
 {
     static const struct {
         const char *result, *reason;
@@ -79,4 +82,38 @@ void run_end_explain(const struct run_end *end, struct agent_run *run)
             return;
         }
     explain_process(end, run);
+}
+
+static void add_status_text(struct agent_run *run, const char *status)
+{
+    _cleanup_(freep) char *text = xasprintf("%s: %s", run->reason, status),
+                          *plain = utf8_plain(text, sizeof run->reason - 1);
+
+    say(run, plain);
+}
+
+/* Another ID alone proves nothing: the run's own is a guess if fleetd has not seen it begin. */
+static bool is_of_later_run(const struct run_end *end, const struct agent_run *run)
+{
+    return end->invocation[0] != '\0' && !streq(end->invocation, run->invocation) &&
+           streq(end->result, "success");
+}
+
+void run_end_explain(const struct run_end *end, const char *cause, struct agent_run *run)
+{
+    if (is_of_later_run(end, run)) {
+        run->result = RUN_FAILED;
+        run->exit_status = FAILED_BESIDE;
+        say(run, cause ?: "it was started again before fleetd could read the reason");
+        return;
+    }
+    if (end->invocation[0] != '\0')
+        memcpy(run->invocation, end->invocation, sizeof run->invocation);
+    run->cpu_usec = end->cpu_usec ?: run->cpu_usec;
+    run->memory_peak = end->memory_peak ?: run->memory_peak;
+    explain_result(end, run);
+    if (cause != NULL && run->result == RUN_FAILED)
+        say(run, cause);
+    if (end->text[0] != '\0' && run->result != RUN_SUCCEEDED)
+        add_status_text(run, end->text);
 }

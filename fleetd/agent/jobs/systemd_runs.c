@@ -14,7 +14,6 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
-#include "base/utf8.h"
 #include "fleetd/agent/jobs/planned_time.h"
 #include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/run_disk.h"
@@ -108,25 +107,28 @@ static void add_run(struct agent *agent, struct local_unit *unit, enum run_resul
 
 /* ---- the reason of a failure ---- */
 
-#define ANSWERS 9 /* The InvocationID, and the properties in ask(). */
+/* In the order of the questions. The last two tell whether the unit has begun another run meanwhile. */
+enum answer {
+    ANSWER_CODE,
+    ANSWER_STATUS,
+    ANSWER_CPU,
+    ANSWER_MEMORY,
+    ANSWER_TEXT,
+    ANSWER_START,
+    ANSWER_START_POST,
+    ANSWER_INVOCATION,
+    ANSWER_RESULT,
+    ANSWERS,
+};
 
 /* Runs whose units are "failed". systemd answers the questions in their order. */
 struct run_question {
     struct agent_run run;
     struct run_end end;
-    char status[RUN_REASON_SIZE]; /* The last STATUS= of sd_notify(3). */
     size_t answers;
     bool is_retried; /* systemd starts the unit again: it has not given up. */
     struct run_question *next;
 };
-
-static void add_status(struct agent_run *run, const char *status)
-{
-    _cleanup_(freep) char *text = xasprintf("%s: %s", run->reason, status),
-                          *plain = utf8_plain(text, sizeof run->reason - 1);
-
-    snprintf(run->reason, sizeof run->reason, "%s", plain);
-}
 
 static void answer(struct agent *agent, struct run_question *question)
 {
@@ -138,11 +140,7 @@ static void answer(struct agent *agent, struct run_question *question)
     }
     if (question->answers < ANSWERS) /* The connection was lost. */
         question->end.commands_succeeded = false;
-    run_end_explain(&question->end, &question->run);
-    if (unit != NULL && unit->exit.cause != NULL && question->run.result == RUN_FAILED)
-        snprintf(question->run.reason, sizeof question->run.reason, "%s", unit->exit.cause);
-    if (question->status[0] != '\0' && question->run.result != RUN_SUCCEEDED)
-        add_status(&question->run, question->status);
+    run_end_explain(&question->end, unit != NULL ? unit->exit.cause : NULL, &question->run);
     if (!question->is_retried)
         agent_runs_add(agent, &question->run, false);
     free(question);
@@ -193,37 +191,45 @@ static struct run_question *first_unanswered(const struct agent *agent)
 static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
     struct run_question *question = first_unanswered(call->agent);
-    struct agent_run *run = &question->run;
     struct run_end *end = &question->end;
     const char *text;
     uint64_t number = 0;
     const size_t index = question->answers++;
 
-    if (error != NULL) /* An older systemd does not have MemoryPeak. */
-        ;
-    else if (index == 0)
-        systemd_read_invocation(m, run->invocation);
-    else if (index == 1 && sd_bus_message_read(m, "v", "s", &text) >= 0)
-        snprintf(end->result, sizeof end->result, "%s", text);
-    else if (index == 2)
-        sd_bus_message_read(m, "v", "i", &end->code);
-    else if (index == 3)
-        sd_bus_message_read(m, "v", "i", &end->status);
-    else if (index == 4 && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
-        run->cpu_usec = number / 1000;
-    else if (index == 5 && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
-        run->memory_peak = number;
-    else if (index == 6 && sd_bus_message_read(m, "v", "s", &text) >= 0)
-        snprintf(question->status, sizeof question->status, "%s", text);
-    if (index >= 7)
+    if (index == ANSWER_START || index == ANSWER_START_POST)
         end->commands_succeeded = end->commands_succeeded && error == NULL && read_commands_succeeded(m);
+    else if (error != NULL) /* An older systemd does not have MemoryPeak. */
+        ;
+    else if (index == ANSWER_CODE)
+        sd_bus_message_read(m, "v", "i", &end->code);
+    else if (index == ANSWER_STATUS)
+        sd_bus_message_read(m, "v", "i", &end->status);
+    else if (index == ANSWER_CPU && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
+        end->cpu_usec = number / 1000;
+    else if (index == ANSWER_MEMORY && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
+        end->memory_peak = number;
+    else if (index == ANSWER_TEXT && sd_bus_message_read(m, "v", "s", &text) >= 0)
+        snprintf(end->text, sizeof end->text, "%s", text);
+    else if (index == ANSWER_INVOCATION)
+        systemd_read_invocation(m, end->invocation);
+    else if (index == ANSWER_RESULT && sd_bus_message_read(m, "v", "s", &text) >= 0)
+        snprintf(end->result, sizeof end->result, "%s", text);
     systemd_runs_step(call->agent);
 }
 
 static void ask(struct agent *agent, struct local_unit *unit)
 {
-    static const char *const properties[] = {"Result",     "ExecMainCode", "ExecMainStatus", "CPUUsageNSec",
-                                             "MemoryPeak", "StatusText",   "ExecStart",      "ExecStartPost"};
+    static const char *const properties[ANSWERS] = {
+        [ANSWER_CODE] = "ExecMainCode",
+        [ANSWER_STATUS] = "ExecMainStatus",
+        [ANSWER_CPU] = "CPUUsageNSec",
+        [ANSWER_MEMORY] = "MemoryPeak",
+        [ANSWER_TEXT] = "StatusText",
+        [ANSWER_START] = "ExecStart",
+        [ANSWER_START_POST] = "ExecStartPost",
+        [ANSWER_INVOCATION] = "InvocationID",
+        [ANSWER_RESULT] = "Result",
+    };
     struct run_question *question = NEW0(struct run_question);
 
     question->run = new_run(agent, unit);
@@ -232,9 +238,11 @@ static void ask(struct agent *agent, struct local_unit *unit)
         unit->is_job && has_option(unit, "ExecStart", NULL); /* Until an answer denies it. */
     unit->watch->is_asked = true;
     LL_APPEND(agent->run_questions, question);
-    systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_answer, NULL, 0);
-    for (size_t i = 0; i < ARRAY_SIZE(properties); i++)
-        systemd_send(agent, systemd_new_get_service(agent, unit->name, properties[i]), on_answer, NULL, 0);
+    for (size_t i = 0; i < ANSWERS; i++)
+        systemd_send(agent,
+                     i == ANSWER_INVOCATION ? systemd_new_get(agent, unit->name, properties[i])
+                                            : systemd_new_get_service(agent, unit->name, properties[i]),
+                     on_answer, NULL, 0);
 }
 
 void systemd_runs_drop(struct agent *agent)
@@ -444,7 +452,7 @@ static void begin_next_run(struct agent *agent, struct local_unit *unit)
         on_recorded(agent, unit);
     if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
         watch->was_up)
-        add_run(agent, unit, RUN_INTERRUPTED, "it was restarted");
+        add_run(agent, unit, RUN_INTERRUPTED, RUN_REASON_RESTARTED);
     *watch = (struct run_watch){.is_oneshot = watch->is_oneshot,
                                 .has_timer = watch->has_timer,
                                 .restarts_always = watch->restarts_always,
@@ -625,7 +633,7 @@ static void on_last_run(struct systemd_call *call, sd_bus_message *m, const sd_b
     run.result = RUN_SUCCEEDED;
     snprintf(end.result, sizeof end.result, "%s", result);
     if (!streq(result, "success") || end.code == CLD_KILLED)
-        run_end_explain(&end, &run);
+        run_end_explain(&end, NULL, &run);
     agent_runs_add(call->agent, &run, false);
 }
 

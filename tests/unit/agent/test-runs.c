@@ -98,26 +98,32 @@ static void test_failures_are_explained(void **state)
         unsigned exit_status;
         const char *reason;
     } rows[] = {
-        {{"exit-code", CLD_EXITED, 3, false, false}, RUN_FAILED, 3, "exit status 3"},
-        {{"signal", CLD_KILLED, SIGKILL, false, false}, RUN_FAILED, 137, "killed by SIGKILL"},
-        {{"core-dump", CLD_DUMPED, SIGSEGV, false, false}, RUN_FAILED, 139, "crashed by SIGSEGV"},
-        {{"oom-kill", CLD_KILLED, SIGKILL, false, false}, RUN_FAILED, 137, "killed by the OOM killer"},
-        {{"timeout", CLD_KILLED, SIGTERM, false, false},
+        {{.result = "exit-code", .code = CLD_EXITED, .status = 3}, RUN_FAILED, 3, "exit status 3"},
+        {{.result = "signal", .code = CLD_KILLED, .status = SIGKILL}, RUN_FAILED, 137, "killed by SIGKILL"},
+        {{.result = "core-dump", .code = CLD_DUMPED, .status = SIGSEGV},
+         RUN_FAILED,
+         139,
+         "crashed by SIGSEGV"},
+        {{.result = "oom-kill", .code = CLD_KILLED, .status = SIGKILL},
+         RUN_FAILED,
+         137,
+         "killed by the OOM killer"},
+        {{.result = "timeout", .code = CLD_KILLED, .status = SIGTERM},
          RUN_EXPIRED,
          143,
          "the time limit was reached (TimeoutStartSec=)"},
-        {{"exit-code", CLD_EXITED, 0, false, false},
+        {{.result = "exit-code", .code = CLD_EXITED},
          RUN_FAILED,
          1,
          "a command before or after ExecStart= has failed"},
-        {{"exit-code", 0, 0, false, false}, RUN_FAILED, 1, "a command before or after ExecStart= has failed"},
-        {{"exit-code", CLD_EXITED, 0, false, true}, RUN_SUCCEEDED, 0, ""},
-        {{"timeout", CLD_EXITED, 0, false, true},
+        {{.result = "exit-code"}, RUN_FAILED, 1, "a command before or after ExecStart= has failed"},
+        {{.result = "exit-code", .code = CLD_EXITED, .commands_succeeded = true}, RUN_SUCCEEDED, 0, ""},
+        {{.result = "timeout", .code = CLD_EXITED, .commands_succeeded = true},
          RUN_EXPIRED,
          1,
          "the time limit was reached (TimeoutStartSec=)"},
-        {{"resources", 0, 0, false, false}, RUN_INTERRUPTED, 0, "this machine had no resources to start it"},
-        {{"resources", 0, 0, true, false},
+        {{.result = "resources"}, RUN_INTERRUPTED, 0, "this machine had no resources to start it"},
+        {{.result = "resources", .reads_environment = true},
          RUN_FAILED,
          1,
          "this machine had no resources to start it, or lacks its EnvironmentFile="},
@@ -126,10 +132,38 @@ static void test_failures_are_explained(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         struct agent_run run = {0};
 
-        run_end_explain(&rows[i].end, &run);
+        run_end_explain(&rows[i].end, NULL, &run);
         assert_int_equal(run.result, rows[i].result);
         assert_int_equal(run.exit_status, rows[i].exit_status);
         assert_string_equal(run.reason, rows[i].reason);
+    }
+}
+
+static void test_a_failed_run_takes_nothing_from_the_next_one(void **state)
+{
+    static const struct {
+        const char *told, *result, *invocation, *reason;
+        uint64_t cpu_usec;
+    } rows[] = {
+        {"1", "exit-code", "1", "exit status 3: busy", 7},
+        {"", "exit-code", "1", "exit status 3: busy", 7},
+        {"1", "success", "1", "exit status 3: busy", 7},   /* reset-failed. */
+        {"2", "exit-code", "2", "exit status 3: busy", 7}, /* fleetd has not seen it begin. */
+        {"2", "success", "1", "it was started again before fleetd could read the reason", 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct run_end end = {.code = CLD_EXITED, .status = 3, .text = "busy", .cpu_usec = 7};
+        struct agent_run run = {.invocation = "1"};
+
+        snprintf(end.invocation, sizeof end.invocation, "%s", rows[i].told);
+        snprintf(end.result, sizeof end.result, "%s", rows[i].result);
+        end.commands_succeeded = rows[i].cpu_usec == 0; /* Those of the next run. */
+        run_end_explain(&end, NULL, &run);
+        assert_int_equal(run.result, RUN_FAILED);
+        assert_string_equal(run.invocation, rows[i].invocation);
+        assert_string_equal(run.reason, rows[i].reason);
+        assert_int_equal(run.cpu_usec, rows[i].cpu_usec);
     }
 }
 
@@ -676,6 +710,7 @@ int main(void)
         cmocka_unit_test(test_a_note_is_read_again),
         cmocka_unit_test(test_no_part_of_a_note_counts),
         cmocka_unit_test(test_failures_are_explained),
+        cmocka_unit_test(test_a_failed_run_takes_nothing_from_the_next_one),
         cmocka_unit_test(test_the_dropin_of_a_job),
         cmocka_unit_test(test_no_dropin_adds_a_command),
         cmocka_unit_test(test_the_log_limit_stays_off_after_the_end),
