@@ -56,9 +56,11 @@ bool scheduler_runs_any_job(const struct scheduler *scheduler, const struct host
 /* A later run may be of a machine that was given up, and is back. */
 const struct registry_run *scheduler_run_of_try(const struct registry_unit *unit)
 {
-    for (size_t i = unit->runs.count; i-- > 0;)
-        if (streq(unit->runs.items[i].machine_id, unit->target) &&
-            unit->runs.items[i].generation >= unit->generation)
-            return &unit->runs.items[i];
+    for (size_t i = unit->runs.count; i-- > 0;) {
+        const struct registry_run *run = &unit->runs.items[i];
+
+        if (streq(run->machine_id, unit->target) && run->generation >= unit->generation)
+            return run->result == RUN_INTERRUPTED && streq(run->reason, RUN_REASON_RESTARTED) ? NULL : run;
+    }
     return NULL;
 }

@@ -16,5 +16,5 @@ bool scheduler_cannot_start(const struct scheduler *scheduler, const struct regi
 
 /* Whether any job runs on the machine. */
 bool scheduler_runs_any_job(const struct scheduler *scheduler, const struct host *host);
-/* The registry's run of the job's present try; NULL: it has none. */
+/* The registry's run that has ended the job's present try; NULL: none has. */
 const struct registry_run *scheduler_run_of_try(const struct registry_unit *unit);

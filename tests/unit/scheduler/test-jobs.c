@@ -434,6 +434,28 @@ static void a_reboot_interrupts_a_job_under_a_new_leader(void **state)
     world_done(&w);
 }
 
+static void the_run_after_a_restart_is_interrupted_like_the_first(void **state)
+{
+    struct world w;
+
+    for (unsigned returns = 0; returns < 2; returns++) {
+        running(&w, JOB);
+        job_is_restarted(&w, "a", "job.service");
+        assert_int_equal(job_of(&w)->runs.count, 1);
+        loses_power(&w, "a");
+        leads(&w);
+        opens_session(&w, "b");
+        opens_session(&w, "c");
+        if (returns)
+            opens_session(&w, "a");
+        advance(&w, 3 * TTL_MS);
+        assert_string_equal(placed_on(&w, "job.service"), returns ? "a" : "b");
+        assert_int_equal(job_of(&w)->runs.count, 2);
+        assert_int_equal(registry_last_run(job_of(&w))->result, RUN_INTERRUPTED);
+        world_done(&w);
+    }
+}
+
 /* The first reboot comes between two attempts, and starts the job again. */
 static void a_second_reboot_interrupts_a_job_again(void **state)
 {
@@ -825,6 +847,7 @@ int main(void)
         cmocka_unit_test(a_reboot_interrupts_a_job_that_has_moved_on),
         cmocka_unit_test(a_reboot_interrupts_a_second_run_of_a_job_that_has_succeeded),
         cmocka_unit_test(a_reboot_interrupts_a_job_under_a_new_leader),
+        cmocka_unit_test(the_run_after_a_restart_is_interrupted_like_the_first),
         cmocka_unit_test(a_second_reboot_interrupts_a_job_again),
         cmocka_unit_test(a_run_that_ends_without_fleetd_is_told_once),
         cmocka_unit_test(a_restart_of_fleetd_interrupts_no_job),

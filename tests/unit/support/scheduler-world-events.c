@@ -365,7 +365,8 @@ void fails_for_now(struct world *w, const char *name, const char *unit)
     send_report(w, m, item, false);
 }
 
-void reports_last_run(struct world *w, const char *name, const char *unit, Fleet__RunResult result)
+static void reports_run(struct world *w, const char *name, const char *unit, Fleet__RunResult result,
+                        const char *reason)
 {
     struct machine *m = machine_of(w, name);
     const struct item *item = item_of(m, unit);
@@ -382,13 +383,25 @@ void reports_last_run(struct world *w, const char *name, const char *unit, Fleet
     run->end_wall_ms = w->now_ms;
     run->machine_id = xstrdup("");
     run->hash = xstrdup(known != NULL ? known->content->hash : "");
-    run->reason = xstrdup(result == FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED ? "" : "exit status 3");
+    run->reason = xstrdup(reason);
     run->exit_status = result == FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED ? 0 : 3;
     run->generation = item->asked > item->carried_out ? item->asked : item->carried_out;
     report->ended_runs = NEW0(Fleet__Run *);
     report->ended_runs[0] = run;
     report->n_ended_runs = 1;
     deliver_report(w, m, report);
+}
+
+void reports_last_run(struct world *w, const char *name, const char *unit, Fleet__RunResult result)
+{
+    reports_run(w, name, unit, result,
+                result == FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED ? "" : "exit status 3");
+}
+
+void job_is_restarted(struct world *w, const char *name, const char *unit)
+{
+    w->runs++;
+    reports_run(w, name, unit, FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED, RUN_REASON_RESTARTED);
 }
 
 void job_ends(struct world *w, const char *name, const char *unit, Fleet__RunResult result)

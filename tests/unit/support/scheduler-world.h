@@ -212,6 +212,8 @@ void is_stopped_by_its_lease(struct world *w, const char *name, const char *unit
 void lets_go(struct world *w, const char *name, const char *unit);
 /* systemd has no resources to start the job, which the agent tells as an interrupted run. */
 void has_no_resources(struct world *w, const char *name, const char *unit);
+/* Another run of the job takes the place of the present one. */
+void job_is_restarted(struct world *w, const char *name, const char *unit);
 /* A run of the job ends there. */
 void job_ends(struct world *w, const char *name, const char *unit, Fleet__RunResult result);
 void reports_last_run(struct world *w, const char *name, const char *unit,
