@@ -24,6 +24,8 @@
 /* The reason of a run that another one has followed at once. Leaders rely on it, so it must not change. */
 #define RUN_REASON_RESTARTED "it was restarted"
 
+#define RUN_REASON_UNSEEN_STOP "it was stopped while fleetd was not running"
+
 struct registry_unit;
 
 enum run_result {

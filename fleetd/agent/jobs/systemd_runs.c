@@ -698,7 +698,7 @@ static void add_missed(struct agent *agent, struct local_unit *unit)
     else if (watch->was_unrecorded)
         add_run(agent, unit, RUN_SUCCEEDED, "");
     else
-        add_run(agent, unit, RUN_INTERRUPTED, "it was stopped while fleetd was not running");
+        add_run(agent, unit, RUN_INTERRUPTED, RUN_REASON_UNSEEN_STOP);
 }
 
 void systemd_runs_continue(struct local_unit *unit, uint64_t generation)

@@ -229,8 +229,12 @@ void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry
 
 /* Whether the job has ended elsewhere, by the late report of a machine that was given up, and the registry
  * knows nothing of the second run on this one. */
-static bool is_overtaken(const struct registry_unit *unit, const struct host *host, uint64_t generation)
+static bool is_overtaken(const struct registry_unit *unit, const struct host *host,
+                         const struct scheduler_report *report)
 {
+    /* A job's generation counts as carried out only when its run has ended. */
+    const uint64_t generation = report->asked > report->generation ? report->asked : report->generation;
+
     for (size_t i = 0; i < unit->runs.count; i++)
         if (streq(unit->runs.items[i].machine_id, host->id) && unit->runs.items[i].generation >= generation)
             return false;
@@ -249,7 +253,7 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
         if (unit == NULL || !scheduler_is_job(unit) || !copy_may_run(&entry->report) ||
             !copy_has_run(&entry->report))
             continue;
-        if (!streq(unit->target, host->id) && !is_overtaken(unit, host, entry->report.generation))
+        if (!streq(unit->target, host->id) && !is_overtaken(unit, host, &entry->report))
             continue;
         GROW(jobs, capacity, count + 1);
         jobs[count++] =
@@ -260,7 +264,7 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
 }
 
 void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, const struct running_job *before,
-                             size_t count)
+                             size_t count, bool was_booted)
 {
     for (size_t i = 0; i < count; i++) {
         const struct scheduler_report *report = host_report(host, before[i].unit->name);
@@ -271,9 +275,12 @@ void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, con
             .generation = before[i].generation,
             .begin_wall_ms = before[i].run.begin_wall_ms,
             .planned_wall_ms = before[i].run.planned_wall_ms,
-            .reason = (char *)"its machine went down",
+            .reason = (char *)(was_booted ? "its machine went down" : RUN_REASON_UNSEEN_STOP),
         };
 
+        /* A new fleetd reports a run that it has missed, but only of a job that it is to run. */
+        if (!was_booted && streq(before[i].unit->target, host->id))
+            continue;
         /* A fleetd that has just been started does not know yet which run it is. */
         if ((present != NULL && (memcmp(present, no_invocation, INVOCATION_SIZE) == 0 ||
                                  memcmp(present, before[i].run.invocation, INVOCATION_SIZE) == 0)) ||

@@ -33,9 +33,9 @@ void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const s
 void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry_unit *unit,
                               enum run_result result, const char *reason);
 /* A machine opens a session again, and has just reported what it has. 'before' are its jobs that ran: those
- * whose runs have vanished were interrupted by a reboot. */
+ * whose runs have vanished were interrupted, by a reboot or by a stop that ended while fleetd was down. */
 void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, const struct running_job *before,
-                             size_t count);
+                             size_t count, bool was_booted);
 
 /* The machine was booted, and has just reported what it has. Its jobs may have run before that, although this
  * leader has not heard of it. */

@@ -94,10 +94,10 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     }
     if (was_booted)
         host->health = (struct host_health){0};
-    if (was_booted && machine != NULL) {
-        scheduler_find_vanished(scheduler, host, jobs, job_count);
+    if (machine != NULL)
+        scheduler_find_vanished(scheduler, host, jobs, job_count, was_booted);
+    if (was_booted && machine != NULL)
         scheduler_find_forgotten(scheduler, host);
-    }
     host->unlisted = host->gate.excused && scheduler_has_unlisted(scheduler, host);
     gate_answer(scheduler, host, out);
     host->is_stopping = host->is_stopping && !was_booted && shuts_down;

@@ -411,6 +411,29 @@ static void a_reboot_interrupts_a_second_run_of_a_job_that_has_succeeded(void **
     world_done(&w);
 }
 
+static void a_second_run_is_listed_if_its_stop_ends_without_fleetd(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    falls_silent(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    item_of(machine_of(&w, "b"), "job.service")->run = 7;
+    begins(&w, "b", "job.service");
+    opens_session(&w, "a");
+    job_ends(&w, "a", "job.service", FAILED);
+    session_ends(&w, "b");
+    opens_session(&w, "b"); /* It still runs. */
+    assert_int_equal(job_of(&w)->runs.count, 1);
+    session_ends(&w, "b");
+    strcpy(item_of(machine_of(&w, "b"), "job.service")->active, "inactive");
+    opens_session(&w, "b");
+    assert_int_equal(job_of(&w)->runs.count, 2);
+    assert_string_equal(registry_last_run(job_of(&w))->reason, RUN_REASON_UNSEEN_STOP);
+    assert_int_equal(job_of(&w)->runs.finished, RUN_FAILED);
+    world_done(&w);
+}
+
 /* Nobody has told the next leader that the job was running. */
 static void a_reboot_interrupts_a_job_under_a_new_leader(void **state)
 {
@@ -846,6 +869,7 @@ int main(void)
         cmocka_unit_test(a_reboot_interrupts_a_job),
         cmocka_unit_test(a_reboot_interrupts_a_job_that_has_moved_on),
         cmocka_unit_test(a_reboot_interrupts_a_second_run_of_a_job_that_has_succeeded),
+        cmocka_unit_test(a_second_run_is_listed_if_its_stop_ends_without_fleetd),
         cmocka_unit_test(a_reboot_interrupts_a_job_under_a_new_leader),
         cmocka_unit_test(the_run_after_a_restart_is_interrupted_like_the_first),
         cmocka_unit_test(a_second_reboot_interrupts_a_job_again),
