@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/drains/budget.h"
 #include "fleetd/scheduler/drains/drain.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/homes/left_behind.h"
 #include "fleetd/scheduler/homes/replication.h"
 #include "fleetd/scheduler/homes/uses.h"
@@ -176,6 +177,30 @@ static void add_sticky(struct search *search, const struct plan_unit *unit, enum
         added->no_failover = xstrdup(added->reason);
 }
 
+/* The machine whose old revision becomes the unit again if the new one is lost; NULL: there is none. */
+static const char *find_fallback(const struct search *search, const struct plan_unit *unit)
+{
+    const struct registry_unit *stored = registry_unit(search->scheduler->registry, unit->name);
+    const char *id;
+
+    if (stored == NULL || !name_set_has(&search->scenario->lost, stored->target) ||
+        !scheduler_may_fall_back(search->scheduler, stored))
+        return NULL;
+    id = registry_kept_copy(stored)->machine_id;
+    return scheduler_machine_state(search->scheduler, id) == MACHINE_READY && !name_set_has(&search->gone, id)
+               ? id
+               : NULL;
+}
+
+static void add_fallback(struct search *search, const struct plan_unit *unit, const char *machine_id)
+{
+    struct prospect *move =
+        add(search, unit, PROSPECT_MOVES, OBSTACLE_NONE, xstrdup("its old revision still runs there"));
+
+    snprintf(move->to, sizeof move->to, "%s", machine_id);
+    plan_room(search->drain.plan, machine_id, &move->room);
+}
+
 /* The trial gives the unit no machine, or leaves it on a lost one. 'kind' is that of a unit that needs one.
  */
 static void add_without_machine(struct search *search, const struct plan_unit *unit, enum prospect_kind kind)
@@ -237,6 +262,7 @@ static void examine(struct search *search, const char *name, enum prospect_kind 
 {
     const struct plan_unit *unit = kept_plan_unit(search->scheduler->planning.kept, name);
     const struct plan_change *change = plan_find_change(search->drain.plan, name);
+    const char *fallback;
 
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE || unit->requirements->global ||
         !name_set_add(&search->seen, name))
@@ -245,6 +271,8 @@ static void examine(struct search *search, const char *name, enum prospect_kind 
         return;
     if (change != NULL && change->to != NULL)
         add_move(search, unit, change);
+    else if (change != NULL && (fallback = find_fallback(search, unit)) != NULL)
+        add_fallback(search, unit, fallback);
     else if (!is_on_machine(search, unit))
         add_without_machine(search, unit, without_machine);
 }

@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/scenarios/scenario.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"
 
@@ -338,6 +339,28 @@ static void a_replaced_file_is_not_lost_by_a_fallback(void **state)
     run_for(&w, 3000);
     assert_int_equal(assigned_revision(&w, "a"), 3);
     assert_int_equal(assigned_revision(&w, "b"), 0);
+    world_done(&w);
+}
+
+static void a_plan_knows_that_a_unit_falls_back(void **state)
+{
+    struct scenario scenario = {0};
+    struct scenario_outcome *outcome;
+    struct world w;
+
+    paused(&w);
+    becomes(&w, "a", CORDONED);
+    becomes(&w, "c", CORDONED);
+    name_set_add(&scenario.lost, machine_of(&w, "b")->id);
+    outcome = scheduler_try_scenario(w.scheduler, &scenario);
+    assert_int_equal(outcome->prospect_count, 1);
+    assert_int_equal(outcome->prospects[0].kind, PROSPECT_MOVES);
+    assert_string_equal(outcome->prospects[0].to, machine_of(&w, "a")->id);
+    scenario_outcome_free(outcome);
+    name_set_done(&scenario.lost);
+    loses_power(&w, "b");
+    run_for(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, UNIT), "a");
     world_done(&w);
 }
 
@@ -1004,6 +1027,7 @@ int main(void)
         cmocka_unit_test(the_old_revision_moves_off_a_drained_machine),
         cmocka_unit_test(a_replaced_file_spares_the_old_copy_until_it_works),
         cmocka_unit_test(a_replaced_file_is_not_lost_by_a_fallback),
+        cmocka_unit_test(a_plan_knows_that_a_unit_falls_back),
         cmocka_unit_test(a_unit_returns_to_its_old_copy_when_that_is_active_again),
         cmocka_unit_test(an_old_copy_never_gets_an_earlier_generation),
         cmocka_unit_test(a_replaced_copy_is_not_started_again),
