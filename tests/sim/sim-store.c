@@ -207,6 +207,8 @@ void store_change_server(struct store *store, uint64_t id, const char *address, 
     sim.actions += sim.calm;
     if (!store->leads || store->closing) {
         sim_finish(store, done, data, STORE_REFUSED, NULL, "this host does not lead (any more)");
+    } else if (store->host->disk_full) {
+        sim_finish(store, done, data, STORE_REFUSED, NULL, "the disk is full");
     } else if (role == SERVER_VOTER && !sim_takes_part(store->host, &server)) {
         struct refusal *refusal = NEW0(struct refusal);
 
