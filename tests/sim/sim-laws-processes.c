@@ -207,6 +207,23 @@ static bool is_kept_with(const struct sim_host *host, const struct sim_unit *pro
            streq(sim_assigned(host, process->name)->began_hash, process->hash);
 }
 
+/* A restart that has stopped the unit ends with the file that it has written. Meanwhile, a further change may
+ * have made the unit a kept copy, with the generation that it had before that restart. */
+static bool ends_later_restart(const struct history *history, ssize_t i, const struct sim_host *host,
+                               const struct sim_unit *process)
+{
+    const struct registry_unit *unit = registry_unit(laws.truth, process->name);
+
+    if (unit == NULL || registry_previous_on(unit, host->machine_id) == NULL ||
+        !agent_find(host->agent, process->name)->record.halfway)
+        return false;
+    for (size_t later = (size_t)i + 1; later < history->count; later++)
+        if (sim_version_wants(&history->versions[later], host) &&
+            streq(history->versions[later].hash, process->hash))
+            return true;
+    return false;
+}
+
 /* A kept copy has the generation that its host reports, even if a restore has undone that change. */
 static bool is_kept_by_restore(const struct history *history, const struct version *version,
                                const struct sim_host *host)
@@ -260,6 +277,7 @@ void sim_law_starting(struct sim_host *host, struct sim_unit *unit)
     /* A timer is stopped before its file is written. Without a leader, the next fleetd starts the old one. */
     if (i < 0 || !is_to_run(history, i, host) ||
         (!had_content(history, i, unit->hash) && !is_kept_with(host, unit) &&
+         !ends_later_restart(history, i, host, unit) &&
          !(local->record.halfway && str_has_suffix(unit->name, ".timer"))))
         sim_fail("law 5: %s starts %s, which generation %llu does not say", host->name, unit->name,
                  (unsigned long long)unit->generation);
