@@ -1106,7 +1106,7 @@ def replace_dead_host(judge: Judge) -> None:
 def use_device(judge: Judge, role: str) -> None:
     """A container finds the only host with its device, and keeps running when the device is pulled out."""
     host, device = judge.site.host(role), "/dev/ttyYEAR0"
-    host.run(["cp", "-a", "/dev/zero", device])
+    host.run(["mknod", "-m", "666", device, "c", "1", "5"])  # As /dev/zero.
     judge.site.write("radio.container", f"[Container]\nImage={judge.site.registry.address}/shop:1\nExec=sleep 9999\n"
                                         f"StopSignal=KILL\nAddDevice={device}\n[X-Fleet]\nUpdateWatchSec=1s\n")
     judge.run("fleetctl apply radio.container")
