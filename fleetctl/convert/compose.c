@@ -250,6 +250,7 @@ void compose_done(struct project *p)
     name_set_done(&p->running);
     name_map_done(&p->revived, NULL);
     name_set_done(&p->written);
+    name_set_done(&p->cowritten);
     name_set_done(&p->data_paths);
     strlist_done(&p->commands);
     strlist_done(&p->compose_files);

@@ -94,7 +94,8 @@ void data_check_sharers(struct draft *d, const struct mount *m, const char *path
 
 void data_add_line(struct draft *d, const struct mount *m, const char *source)
 {
-    char *options = project_text(d->project, "%s%s", m->is_read_only ? ",ro" : "", m->options);
+    char *options = project_text(d->project, "%s%s%s", m->is_read_only ? ",ro" : "", m->options,
+                                 m->is_for_user ? ",U" : "");
     const size_t first = name_set_count(&d->lines[IN_OWN]);
 
     name_set_add(&d->targets,
@@ -492,7 +493,7 @@ static void import_path(struct draft *d, const struct mount *m, const char *path
     if (r == -ENOENT && matches_any(basename(path), CONFIGURATION_FILES))
         draft_note(d, NOTE_BLOCKER, m->at, "%s does not exist: put a file there" AND_CONVERT_AGAIN,
                    m->source);
-    data = (struct mount){m->at, path, is_file ? NULL : m->target, m->is_read_only, ""};
+    data = (struct mount){m->at, path, is_file ? NULL : m->target, m->is_read_only, "", false};
     data_import(use_data(d, &data), path, r == -ENOENT ? "" : path);
     data_read_settings(d, m);
 }
@@ -533,7 +534,7 @@ static void add_time_zone(struct draft *d, const struct mount *m)
     copy = NAME_MAP_ENSURE(&p->files, "configs/.timezone", struct project_file);
     project_file_done(copy);
     *copy = file;
-    data_add_line(d, &(struct mount){m->at, m->source, m->target, true, ""}, "./configs/.timezone");
+    data_add_line(d, &(struct mount){m->at, m->source, m->target, true, "", false}, "./configs/.timezone");
 }
 
 void data_add_path(struct draft *d, const struct mount *m, const char *path)
@@ -556,7 +557,7 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
         return;
     }
     if (is_public && streq(path, "/etc/localtime")) { /* No container needs to set its machine's time zone. */
-        data_add_line(d, &(struct mount){m->at, m->source, m->target, true, ""}, m->source);
+        data_add_line(d, &(struct mount){m->at, m->source, m->target, true, "", false}, m->source);
         return;
     }
     data_add_line(d, m, m->source);

@@ -20,6 +20,7 @@ struct mount {
     const char *source, *target;
     bool is_read_only;
     const char *options; /* Further ones, each behind a comma. */
+    bool is_for_user;    /* Each start gives the volume to the container's user. */
 };
 
 /* Adds the line Volume=. */

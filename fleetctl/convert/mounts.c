@@ -201,7 +201,7 @@ static void add_files(struct draft *d, const struct mount *m)
         why = project_text(
             d->project, "%s is data, but its copy would be read-only: keep it in a named volume", m->source);
     else
-        why = copy(d, &(struct mount){m->at, m->source, m->target, true, ""}, to, true);
+        why = copy(d, &(struct mount){m->at, m->source, m->target, true, "", false}, to, true);
     if (why != NULL)
         draft_note(d, NOTE_BLOCKER, m->at, "%s" AND_CONVERT_AGAIN, why);
     else if (!m->is_read_only)
@@ -235,6 +235,32 @@ static const char *find_written(struct project *p, const char *path)
     return NULL;
 }
 
+static bool has_capability(struct draft *d, const char *key, const char *patterns)
+{
+    NODE_FOREACH (item, node_child(d->node, key))
+        if (matches_any(project_lower(d->project, node_text(d->project, item)), patterns))
+            return true;
+    return false;
+}
+
+static bool has_other_writer(struct project *p, const struct mount *m)
+{
+    NAME_SET_FOREACH (written, &p->written)
+        if (!project_spend(p, m->at, 1) || is_below(m->source, written->name))
+            return true;
+    return name_set_has(&p->cowritten, m->source);
+}
+
+/* Podman gives a new volume to the owner of that path in the image. A container that can neither override
+ * permissions nor become that user could not write it. A numeric user gets the volume anyway. */
+static bool must_be_for_user(struct draft *d, const struct mount *m)
+{
+    const char first = node_get_text(d->project, d->node, "user")[0];
+
+    return is_written(m) && (first < '1' || first > '9') && has_capability(d, "cap_drop", "all") &&
+           !has_capability(d, "cap_add", "all *dac_override *setuid") && !has_other_writer(d->project, m);
+}
+
 static void add_relative(struct draft *d, const struct mount *m)
 {
     struct project *p = d->project;
@@ -259,7 +285,10 @@ static void add_relative(struct draft *d, const struct mount *m)
                    "%s does not exist, but the cluster has a copy of it: restore it, or remove the entry",
                    m->source);
     } else {
-        data_add_directory(d, m);
+        struct mount directory = *m;
+
+        directory.is_for_user = must_be_for_user(d, m);
+        data_add_directory(d, &directory);
     }
 }
 
@@ -394,7 +423,9 @@ void mounts_read(struct draft *d)
         read_mount(d->project, item, &m);
         if (m.source[0] == '.' && is_written(&m) && !is_file(d->project, m.source) &&
             !data_is_of_repository(d->project, m.source, has_stored_copy(d->project, m.source)))
-            name_set_add(&d->project->written, m.source);
+            name_set_add(name_set_has(&d->project->written, m.source) ? &d->project->cowritten
+                                                                      : &d->project->written,
+                         m.source);
     }
 }
 
@@ -538,7 +569,7 @@ static void add_defined(struct draft *d, struct node *item, const char *kind, co
     struct node *definition = node_child(node_get(p, p->root, kind), name),
                 *text = node_get(p, definition, "content");
     const char *file = file_of(p, definition);
-    struct mount m = {item->at, name, node_get_text(p, map, "target"), true, ""};
+    struct mount m = {item->at, name, node_get_text(p, map, "target"), true, "", false};
     _cleanup_(strbuf_done) struct strbuf content = {0};
 
     if (definition == NULL || name[0] == '.' || name[strspn(name, WORD_CHARACTERS ".-")] != '\0' ||

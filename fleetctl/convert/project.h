@@ -148,6 +148,7 @@ struct project {
     struct name_map proxies;    /* Like 'services': those that the cluster's proxies replace. */
     struct name_map addresses;  /* A fixed address -> struct variable: its service */
     struct name_set written;    /* The relative directories that a service mounts as its data. */
+    struct name_set cowritten;  /* Those of them that several entries mount so. */
     struct name_set data_paths; /* The absolute paths with data that need a warning. */
     struct name_map variables;  /* Name -> struct variable: those for interpolation. */
     struct name_map passwords;  /* Value -> struct password */

@@ -735,6 +735,22 @@ volumes: {rows: , new: }
         assert "fleetctl import" not in convert(b, f"{WEB}    volumes: ['{path}:/a']")[1], path
 
 
+def test_convert_gives_a_directory_to_a_writer_without_capabilities(b: Bench) -> None:
+    other = "  db: {image: redis, volumes: ['%s']}\n"
+    for keys, rest, options in [
+        ("cap_drop: [ALL]", "", ":U"),
+        ("cap_drop: [all], cap_add: [CHOWN], user: app", "", ":U"),
+        ("cap_drop: [ALL]", other % "./data:/b:ro", ":U"),
+        ("cap_drop: [ALL]", other % "./data:/b", ""),
+        ("cap_drop: [ALL], user: '1000'", "", ""),
+        ("cap_drop: [ALL], cap_add: [CAP_SETUID]", "", ""),
+        ("cap_drop: [ALL], cap_add: [DAC_OVERRIDE]", "", ""),
+        ("cap_drop: [NET_RAW]", "", ""),
+    ]:
+        files, _ = convert(b, f"services:\n  web: {{image: nginx, volumes: ['./data:/a'], {keys}}}\n{rest}")
+        has(files["shop-web.container"], f"Volume=shop-data.volume:/a{options}")
+
+
 def test_convert_keeps_imported_data_with_its_writer(b: Bench) -> None:
     text = WEB + "    volumes: [./data:/a:ro]\n  db: {image: redis, volumes: [./new:/new, './data:/a:%s']}"
     for mode in ("rw", "ro"):

@@ -63,6 +63,8 @@ EXCUSES: list[tuple[dict[str, object], str, list[str], str | None]] = [
     ({}, "", ["1,a,variable,container,-,podman"], "podman-variables"),
     ({"user": "1234"}, "", ["1,a,process,directory,/srv,/srv", "1,a,variable,HOME,/,/srv"], "podman-variables"),
     ({"user": "app"}, "", ["1,a,process,directory,/srv,/srv", "1,a,variable,HOME,/,/srv"], None),
+    ({"user": "1234", "read_only": True}, "", ["1,a,mount,/etc/passwd,-,ro"], "podman-variables"),
+    ({"user": "app", "read_only": True}, "", ["1,a,mount,/etc/passwd,-,ro"], None),
     ({"read_only": True}, "", ["1,a,write,/tmp,EROFS,done"], "read-only-tmp"),
     ({"read_only": True}, "", ["1,a,write,/srv,EROFS,done"], None),
     ({"working_dir": "/not/in/image"}, "", ["1,a,starts,,1,0", "1,,command,,succeeds,fails"], "missing-directory"),

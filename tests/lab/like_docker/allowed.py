@@ -59,8 +59,11 @@ def host_name(d: Difference, c: Context) -> bool:
 
 
 def podman_variables(d: Difference, c: Context) -> bool:
+    is_unknown = str(c.service.keys.get("user")).startswith("1234")
     if (d.aspect, d.subject, d.docker) == ("variable", "HOME", "/"):
-        return d.fleet == c.seen("first run", "process", "directory")[0] and str(c.service.keys.get("user")).startswith("1234")
+        return d.fleet == c.seen("first run", "process", "directory")[0] and is_unknown
+    if (d.aspect, d.docker, d.fleet) == ("mount", ABSENT, "ro") and d.subject in ("/etc/passwd", "/etc/group"):
+        return is_unknown and bool(c.service.keys.get("read_only"))
     return (d.aspect, d.subject, d.docker, d.fleet) == ("variable", "container", ABSENT, "podman")
 
 
