@@ -2,6 +2,7 @@
 /* What runs on the simulated hosts, as the laws of a user see it. */
 #include <config.h>
 
+#include "raftstore/registry/move/moves.h"
 #include "tests/sim/swarm/swarm.h"
 
 const char *swarm_revision_of(const struct sim_unit *process)
@@ -34,6 +35,9 @@ static uint64_t digest_of_registry(void)
         if (revision != NULL)
             digest = mix(mix(digest, revision->number), revision->state);
     }
+    /* A move stops its units without a new generation. */
+    for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
+        digest = mix(mix(digest, move->id), move->phase);
     return digest;
 }
 
