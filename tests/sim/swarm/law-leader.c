@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/mirrors/choice.h"
 #include "raftstore/registry/events/problems.h"
 #include "raftstore/registry/move/moves.h"
@@ -49,7 +50,8 @@ static bool has_failed_to_move(const struct registry_unit *unit)
     const struct registry_copy *kept = registry_kept_copy(unit);
 
     return unit->target[0] != '\0' && registry_binding(sim_truth(), unit) == NULL &&
-           (kept == NULL || kept->content == unit->content) &&
+           (kept == NULL || kept->content == unit->content ||
+            !scheduler_has_fallback(sim_leader()->scheduler, unit)) &&
            cannot_be_prepared(unit, sim_host_by_id(unit->target));
 }
 
