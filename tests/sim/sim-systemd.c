@@ -315,6 +315,7 @@ static void begin_process(struct systemd *systemd, struct sim_unit *unit)
     unit->running = true;
     unit->has_overslept = false;
     unit->meddled = false;
+    unit->doubled_by = NULL;
     unit->leased = unit->starts_leased && sim_text_stops(unit->text) && unit->loaded_stamp == unit->stamp;
     unit->running_ports = unit->starting_ports;
     memcpy(unit->running_hash, unit->starting_hash, sizeof unit->running_hash);
