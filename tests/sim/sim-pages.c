@@ -87,7 +87,7 @@ static void on_response(void *data, bool lost)
 
     free(data);
     if (!lost && fetch.done != NULL)
-        fetch.done(fetch.status, fetch.data);
+        fetch.done(sim_pages_are_down && fetch.status == 200 ? 500 : fetch.status, fetch.data);
 }
 
 struct url_fetch *url_fetch_start(uv_loop_t *loop, const char *address, struct visit *visit,
