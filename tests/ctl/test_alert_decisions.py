@@ -212,6 +212,16 @@ def test_alerts_send_five_messages_for_a_dead_host(b: Bench) -> None:
             assert len(times_of["ERROR"]) == len(times_of["RESOLVED"]) == 1 and times_of["ERROR"][0] <= begin + 30, told(messages)
 
 
+def test_alerts_count_each_part_of_a_long_message(b: Bench) -> None:
+    """No two of the three long lines fit into one message, although all have less than twice its size."""
+    host = fault("machine-lost", host="a", since=10)
+    sites = [down(f"web{number}", host, since=10) | {"reason": "x" * 900} for number in range(3)]
+    messages = replay(b, {0: WELL, 10: listed(host, *sites), 30: listed(host, *sites, lost=1), 60: listed(host, lost=1),
+                          200: listed(lost=1)})
+    assert [at for at, _ in messages] == [20, 20, 20, 105, 220], told(messages)
+    assert "are lost" in messages[3][1]["text"], told(messages)
+
+
 def test_alerts_omit_only_delivered_failovers(b: Bench) -> None:
     lost = decide(b, "changes", "lost_writes", FAILOVER)
     others = [lost | {"unit": "db"}, lost | {"since": 5}, lost | {"state": "began"}]

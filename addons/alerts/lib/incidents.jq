@@ -25,6 +25,7 @@ def BEFORE_LOSS: 60;
 def AFTER_LOSS: 360;
 
 def EFFECTS_LISTED: 6;
+def MESSAGES_MAX: 5; # For the loss of one machine.
 
 # ---- incidents and roles ----
 
@@ -171,7 +172,9 @@ def ended_keys($due; at):
 # Nobody needs to learn of a moment without a leader, nor of a past problem that would have stood below another one.
 def is_forgotten($now): .told == null and .gone != null and ((.problem | is_blind) or (.role != "head" and $now - .gone >= CONFIRM));
 
-def message_count($settings): (map(line_size($settings.name)) | add // 0) / $settings.size | ceil;
+# The input is an array of changes. No rule tells MESSAGES_MAX from more.
+def message_count($settings):
+    [limit(MESSAGES_MAX; while(. != []; .[(first_changes($settings.name; $settings.size) | length):]))] | length;
 
 # $known is the member "known" of the previous result, or null at the start. The result's "isPending" says whether the same
 # input may give changes later.
