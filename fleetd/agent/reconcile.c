@@ -340,6 +340,8 @@ static void reports_flush(struct agent *agent)
             (!unit->state.known || unit->error.is_pending || unit->exit.is_pending ||
              systemd_runs_is_asked(unit) || !placeholder_review(unit) || !loaded_file_review(agent, unit)))
             continue; /* Its states or the reason of its error will follow. */
+        if (gone && agent_timer_has_unreported_service(agent, unit))
+            continue;
         serving_review(agent, unit);
         urls_review(agent, unit);
         agent_unit_clear_unreported(agent, unit);

@@ -318,6 +318,13 @@ void agent_timers_read(struct agent *agent)
     }
 }
 
+bool agent_timer_has_unreported_service(const struct agent *agent, const struct local_unit *unit)
+{
+    const struct local_unit *service = service_of(agent, unit);
+
+    return service != NULL && !is_timer(service) && service->work.unreported;
+}
+
 void agent_timer_fill_report(const struct unit_timer *timer, struct unit_report *report)
 {
     Fleet__TimerReport *message;

@@ -30,4 +30,8 @@ void agent_timers_read(struct agent *agent);
 /* This host's wall clock was set. 'data': the agent. */
 void agent_timers_clock_set(void *data);
 
+/* Whether the unit is a timer whose service has news for the leader. Once the timer is gone, the leader takes
+ * that service away unless it knows of a run. */
+bool agent_timer_has_unreported_service(const struct agent *agent, const struct local_unit *unit);
+
 void agent_timer_fill_report(const struct unit_timer *timer, struct unit_report *report);

@@ -27,6 +27,7 @@
 #include "fleetd/agent/jobs/run_end.h"
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
+#include "fleetd/agent/reconcile.h"
 #include "fleetd/agent/state.h"
 #include "protocol/decode.h"
 #include "tests/unit/support/steps.h"
@@ -642,6 +643,7 @@ static void test_the_planned_time_of_a_run(void **state)
 
     begin(&w, NULL);
     timer = agent_unit_new(&w.agent, "a.timer");
+    timer->desired = AGENT_DESIRED_ABSENT;
     timer->timer.starts = xstrdup("a.service");
     DL_APPEND2(w.agent.timers, timer, timer.prev, timer.next);
     timer->timer.seen = (struct agent_timer){.planned_ms = 60000, .triggered_ms = 60138};
@@ -704,6 +706,38 @@ static void test_a_stop_is_no_success(void **state)
     end(&w);
 }
 
+static void add_name(const Fleet__UnitReport *report, void *names)
+{
+    strbuf_addf(names, "%s ", report->name);
+}
+
+static void test_a_timer_is_gone_only_after_the_report_of_its_last_run(void **state)
+{
+    static const struct agent_callbacks callbacks = {.on_report = add_name};
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+    struct local_unit *timer, *service;
+    struct world w;
+
+    begin(&w, NULL);
+    w.agent.callbacks = &callbacks;
+    w.agent.data = &names;
+    w.agent.idle.data = &w.agent;
+    timer = agent_unit_new(&w.agent, "a.timer");
+    timer->desired = AGENT_DESIRED_ABSENT;
+    timer->timer.starts = xstrdup("a.service");
+    DL_APPEND2(w.agent.timers, timer, timer.prev, timer.next);
+    agent_unit_mark_unreported(&w.agent, timer);
+    service = oneshot(&w);
+    service->state.known = service->loaded.is_pending = true; /* systemd is asked about a new run. */
+    agent_unit_mark_unreported(&w.agent, service);
+    agent_reconcile(&w.agent.idle);
+    assert_int_equal(names.size, 0);
+    service->loaded.is_pending = false;
+    agent_reconcile(&w.agent.idle);
+    assert_string_equal(names.text, "a.service a.timer ");
+    end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -726,6 +760,7 @@ int main(void)
         cmocka_unit_test(test_the_planned_time_of_a_run),
         cmocka_unit_test(test_a_success_after_a_retry_is_seen),
         cmocka_unit_test(test_a_stop_is_no_success),
+        cmocka_unit_test(test_a_timer_is_gone_only_after_the_report_of_its_last_run),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
