@@ -192,6 +192,13 @@ bool copy_was_started_for(const struct scheduler_report *report, uint64_t genera
     return report != NULL && report->asked >= generation;
 }
 
+uint64_t copy_begun_generation(const struct scheduler_report *report)
+{
+    if (report == NULL)
+        return 0;
+    return report->asked > report->generation ? report->asked : report->generation;
+}
+
 bool copy_defers(const struct scheduler_report *report, uint64_t generation)
 {
     return report != NULL && report->details->deferred >= generation;

@@ -80,6 +80,9 @@ bool copy_is_behind(const struct scheduler_report *report, uint64_t generation);
 /* The copy was started, or found running, for this generation or a later one. The start may not have ended.
  */
 bool copy_was_started_for(const struct scheduler_report *report, uint64_t generation);
+/* The newest generation that the machine has started or carried out. A job's is carried out only when its run
+ * has ended. */
+uint64_t copy_begun_generation(const struct scheduler_report *report);
 /* The generation waits only for the end of the present run. */
 bool copy_defers(const struct scheduler_report *report, uint64_t generation);
 /* The machine reports the unit's generation as done, but the copy is older than the last requested restart.

@@ -279,8 +279,8 @@ struct sim_unit {
     bool has_overslept; /* Its host stood still at the end of this process's lease, and may have a new one. */
     bool under_lease;   /* That process is bound to the keeper. */
     bool leased; /* That process must be the only one: all texts of the unit so far have OnDisconnect=stop. */
-    const struct sim_host
-        *doubled_by;           /* Where a revision with "keep" has begun beside that process; or NULL. */
+    /* Where a revision with "keep" has begun beside that process; NULL: nowhere. */
+    const struct sim_host *doubled_by;
     bool starts_leased;        /* The text had OnDisconnect=stop when systemd began the last start. */
     bool waits;                /* Its job waits for the keeper. */
     uint64_t kill_ms;          /* systemd kills the process then; 0: it does not. */

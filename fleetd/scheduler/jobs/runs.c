@@ -229,12 +229,8 @@ void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry
 
 /* Whether the job has ended elsewhere, by the late report of a machine that was given up, and the registry
  * knows nothing of the second run on this one. */
-static bool is_overtaken(const struct registry_unit *unit, const struct host *host,
-                         const struct scheduler_report *report)
+static bool is_overtaken(const struct registry_unit *unit, const struct host *host, uint64_t generation)
 {
-    /* A job's generation counts as carried out only when its run has ended. */
-    const uint64_t generation = report->asked > report->generation ? report->asked : report->generation;
-
     for (size_t i = 0; i < unit->runs.count; i++)
         if (streq(unit->runs.items[i].machine_id, host->id) && unit->runs.items[i].generation >= generation)
             return false;
@@ -253,7 +249,8 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
         if (unit == NULL || !scheduler_is_job(unit) || !copy_may_run(&entry->report) ||
             !copy_has_run(&entry->report))
             continue;
-        if (!streq(unit->target, host->id) && !is_overtaken(unit, host, &entry->report))
+        if (!streq(unit->target, host->id) &&
+            !is_overtaken(unit, host, copy_begun_generation(&entry->report)))
             continue;
         GROW(jobs, capacity, count + 1);
         jobs[count++] =
