@@ -690,7 +690,9 @@ def undo_restore(judge: Judge, then: str) -> None:
     judge.require(1, not lacking, f"the undo has not brought back {len(lacking)} posts")
     [reason] = (problem["reason"] for problem in judge.site.problems()
                 if (problem["kind"], problem["unit"]) == ("old-data-kept", unit))
-    deleted = copies(re.findall("Would delete.*", judge.run(f"fleetctl clean --what=moved --dry-run {unit}").output))
+    clean = judge.run(f"fleetctl clean --what=moved --dry-run {unit}", may_fail=True)
+    judge.require(4, clean.status == 0 or "that machine was removed" in clean.output, "the dry run of clean has failed")
+    deleted = copies(re.findall("Would delete.*", clean.output))
     judge.require(4, deleted == copies(reason) or f"all {len(deleted)} copies" in reason,
                   f"clean would delete {deleted}, but the warning says: {reason}")
 
