@@ -643,7 +643,6 @@ static void test_the_planned_time_of_a_run(void **state)
 
     begin(&w, NULL);
     timer = agent_unit_new(&w.agent, "a.timer");
-    timer->desired = AGENT_DESIRED_ABSENT;
     timer->timer.starts = xstrdup("a.service");
     DL_APPEND2(w.agent.timers, timer, timer.prev, timer.next);
     timer->timer.seen = (struct agent_timer){.planned_ms = 60000, .triggered_ms = 60138};
