@@ -12,6 +12,7 @@
 #include "units/exec_line.h"
 #include "units/quadlet/flags.h"
 #include "units/quadlet/names.h"
+#include "units/quadlet/shipped_mounts.h"
 #include "units/quadlet/values.h"
 #include "units/text.h"
 
@@ -108,33 +109,6 @@ static void add_variable(struct unit_file *job, const char *assignment)
         unit_file_add(job, "Container", "Secret", line);
 }
 
-/* A value of Volume= without the option "U", which gives the files to the container's user. */
-static char *without_chown(const char *value)
-{
-    const char *target = strchr(value, ':'), *colon = target != NULL ? strchr(target + 1, ':') : NULL;
-    _cleanup_(strlist_done) struct strlist options = {0};
-    _cleanup_(strbuf_done) struct strbuf kept = {0};
-
-    if (colon == NULL)
-        return xstrdup(value);
-    strlist_add_split(&options, colon + 1, ',');
-    for (size_t i = 0; i < options.count; i++)
-        if (!streq(options.items[i], "U"))
-            strbuf_addf(&kept, "%c%s", kept.size == 0 ? ':' : ',', options.items[i]);
-    return xasprintf("%.*s%s", (int)(colon - value), value, kept.text ?: "");
-}
-
-/* A job of another user must not take the files away from its model, which may be running. */
-static void keep_owners(struct unit_file *job)
-{
-    for (struct unit_option *option = job->options; option < job->options + job->count; option++)
-        if (streq(option->section, "Container") && streq(option->name, "Volume")) {
-            _cleanup_(freep) char *before = option->value;
-
-            option->value = without_chown(before);
-        }
-}
-
 static int add_user(struct unit_file *job, const struct run_options *o, struct err *err)
 {
     _cleanup_(freep) char *user = NULL;
@@ -143,7 +117,8 @@ static int add_user(struct unit_file *job, const struct run_options *o, struct e
         return o->gid == NULL ? 0 : err_set(err, -EINVAL, "for a container, --gid needs --uid");
     user = xasprintf("%s%s%s", o->uid, o->gid != NULL ? ":" : "", o->gid ?: "");
     add_flag(job, "user", user);
-    keep_owners(job);
+    /* A job of another user must not take the files away from its model, which may be running. */
+    shipped_mounts_keep_all_owners(job);
     return 0;
 }
 

@@ -10,6 +10,7 @@
 
 struct reader {
     const struct strlist *volumes;
+    bool keeps_owners;  /* No source may change its owner, whether it is shipped or not. */
     bool works_in_tree; /* Podman's working directory is among the unit's files. */
     char *flag;         /* The flag of PodmanArgs= whose value is the next word; NULL: none. */
 };
@@ -51,10 +52,12 @@ static void remove_fields(struct strlist *fields, const char *keys)
 }
 
 /* With "U" or "chown", Podman gives the source to the container's user, also that of a read-only mount. */
-static void protect_source(struct strlist *fields, bool is_writable)
+static void protect_source(const struct reader *reader, const struct quadlet_mount *mount,
+                           bool has_unit_files, struct strlist *fields)
 {
-    remove_fields(fields, " U chown ");
-    if (!is_writable)
+    if (has_unit_files || (reader->keeps_owners && mount->source[0] != '\0'))
+        remove_fields(fields, " U chown ");
+    if (!has_unit_files || !mount->is_writable)
         return;
     remove_fields(fields, " readonly ro rw ");
     strlist_add(fields, "ro");
@@ -70,12 +73,15 @@ static char *correct_volume(const struct reader *reader, const char *value, bool
 
     strlist_add_split(&options, colon != NULL ? colon + 1 : "", ',');
     before = strlist_join(&options, ",");
-    if (is_shipped(mount.source, has_relative) || strlist_has(reader->volumes, mount.source))
-        protect_source(&options, mount.is_writable);
+    protect_source(reader, &mount,
+                   is_shipped(mount.source, has_relative) || strlist_has(reader->volumes, mount.source),
+                   &options);
     if (names_shipped(&options, " upperdir workdir ", false)) /* An overlay writes there. */
         remove_fields(&options, " upperdir workdir ");
     after = strlist_join(&options, ",");
-    return streq(before, after) ? xstrdup(value) : xasprintf("%s:%s:%s", mount.source, mount.target, after);
+    if (streq(before, after))
+        return xstrdup(value);
+    return xasprintf("%s:%s%s%s", mount.source, mount.target, after[0] != '\0' ? ":" : "", after);
 }
 
 /* type=TYPE,source=SOURCE,... */
@@ -83,12 +89,16 @@ static char *correct_mount(const struct reader *reader, const char *value, bool 
 {
     _cleanup_(quadlet_mount_done) struct quadlet_mount mount = quadlet_mount_read("Mount", value);
     _cleanup_(strlist_done) struct strlist fields = {0};
+    _cleanup_(freep) char *before = NULL, *after = NULL;
 
     strlist_add_split(&fields, value, ',');
-    if (!names_shipped(&fields, " source src ", has_relative) && !strlist_has(reader->volumes, mount.source))
-        return xstrdup(value);
-    protect_source(&fields, mount.is_writable);
-    return strlist_join(&fields, ",");
+    before = strlist_join(&fields, ",");
+    protect_source(reader, &mount,
+                   names_shipped(&fields, " source src ", has_relative) ||
+                       strlist_has(reader->volumes, mount.source),
+                   &fields);
+    after = strlist_join(&fields, ",");
+    return xstrdup(streq(before, after) ? value : after);
 }
 
 /* Podman writes to a root directory even with ReadOnly=true, so it needs an overlay. It takes one option. */
@@ -133,13 +143,12 @@ static char *correct_value(struct reader *reader, const char *option, const char
     return streq(option, "PodmanArgs") ? correct_argument(reader, value) : xstrdup(value);
 }
 
-void shipped_mounts_correct(const struct unit_file *file, const struct strlist *volumes,
-                            shipped_mount_corrector *correct, void *data)
+static void correct_file(struct reader reader, const struct unit_file *file, shipped_mount_corrector *correct,
+                         void *data)
 {
     const char *directory = unit_file_last(file, "Service", "WorkingDirectory");
-    struct reader reader = {.volumes = volumes,
-                            .works_in_tree = is_shipped(directory + (directory[0] == '-'), false)};
 
+    reader.works_in_tree = is_shipped(directory + (directory[0] == '-'), false);
     UNIT_OPTION_FOREACH (option, file, NULL, NULL) {
         _cleanup_(strlist_done) struct strlist values = {0}, corrected = {0};
         _cleanup_(freep) char *line = NULL;
@@ -158,6 +167,28 @@ void shipped_mounts_correct(const struct unit_file *file, const struct strlist *
         correct(option, line, data);
     }
     free(reader.flag);
+}
+
+void shipped_mounts_correct(const struct unit_file *file, const struct strlist *volumes,
+                            shipped_mount_corrector *correct, void *data)
+{
+    correct_file((struct reader){.volumes = volumes}, file, correct, data);
+}
+
+static void replace_value(const struct unit_option *option, const char *line, void *data)
+{
+    struct unit_file *file = data;
+    struct unit_option *own = &file->options[option - file->options];
+
+    free(own->value);
+    own->value = xstrdup(line);
+}
+
+void shipped_mounts_keep_all_owners(struct unit_file *file)
+{
+    const struct strlist no_volumes = {0};
+
+    correct_file((struct reader){.volumes = &no_volumes, .keeps_owners = true}, file, replace_value, file);
 }
 
 bool shipped_mounts_has_device(const struct unit_file *volume)
