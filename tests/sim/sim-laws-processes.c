@@ -117,7 +117,8 @@ static bool may_be_two(const struct sim_host *host, const struct sim_unit *unit,
                       */
     /* A copy that began with "keep" is not held back when it gets "stop" (docs/design/leases.md). */
     if (unit->leased && twin->leased)
-        return twin->doubled_by == host || stood_still(host) || stood_still(other) || twin->has_overslept;
+        return (twin->doubled_by == host && unit->has_doubled) || stood_still(host) || stood_still(other) ||
+               twin->has_overslept;
     /* The other process began with "keep". A process that runs already may get the new option in a restart
      * (docs/design/leases.md). */
     if (unit->leased && unit->job != SIM_JOB_RESTART && !is_confirmed(other))
@@ -136,7 +137,7 @@ static bool may_be_two(const struct sim_host *host, const struct sim_unit *unit,
            is_handed_over(twin, host, other) || is_handed_over(unit, other, host);
 }
 
-static void check_alone(const struct sim_host *host, const struct sim_unit *unit)
+static void check_alone(const struct sim_host *host, struct sim_unit *unit)
 {
     for (unsigned i = 0; i < sim.host_count; i++) {
         const struct sim_host *other = &sim.hosts[i];
@@ -147,8 +148,10 @@ static void check_alone(const struct sim_host *host, const struct sim_unit *unit
         if (!may_be_two(host, unit, other, twin))
             sim_fail("law 4: %s begins to run on %s while it runs on %s%s", unit->name, host->name,
                      other->name, unit->leased && twin->leased ? ", and must never do that" : "");
-        if (!sim_text_stops(sim_process_text(unit)))
+        if (!sim_text_stops(sim_process_text(unit))) {
             twin->doubled_by = host;
+            unit->has_doubled = true;
+        }
     }
 }
 

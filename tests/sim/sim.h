@@ -281,6 +281,7 @@ struct sim_unit {
     bool leased; /* That process must be the only one: all texts of the unit so far have OnDisconnect=stop. */
     /* Where a revision with "keep" has begun beside that process; NULL: nowhere. */
     const struct sim_host *doubled_by;
+    bool has_doubled;          /* This host has begun such a revision, and has not removed the unit since. */
     bool starts_leased;        /* The text had OnDisconnect=stop when systemd began the last start. */
     bool waits;                /* Its job waits for the keeper. */
     uint64_t kill_ms;          /* systemd kills the process then; 0: it does not. */
