@@ -691,7 +691,9 @@ def undo_restore(judge: Judge, then: str) -> None:
     [reason] = (problem["reason"] for problem in judge.site.problems()
                 if (problem["kind"], problem["unit"]) == ("old-data-kept", unit))
     clean = judge.run(f"fleetctl clean --what=moved --dry-run {unit}", may_fail=True)
-    judge.require(4, clean.status == 0 or "that machine was removed" in clean.output, "the dry run of clean has failed")
+    errors = [line for line in clean.output.splitlines() if not line.startswith("Would delete")]
+    is_excused = bool(errors) and all(line.endswith("that machine was removed") for line in errors)
+    judge.require(4, clean.status == 0 or is_excused, f"the dry run of clean has failed: {errors}")
     deleted = copies(re.findall("Would delete.*", clean.output))
     judge.require(4, deleted == copies(reason) or f"all {len(deleted)} copies" in reason,
                   f"clean would delete {deleted}, but the warning says: {reason}")
