@@ -184,6 +184,11 @@ static void replace_value(const struct unit_option *option, const char *line, vo
     own->value = xstrdup(line);
 }
 
+void shipped_mounts_protect(struct unit_file *file, const struct strlist *volumes)
+{
+    shipped_mounts_correct(file, volumes, replace_value, file);
+}
+
 void shipped_mounts_keep_all_owners(struct unit_file *file)
 {
     const struct strlist no_volumes = {0};

@@ -16,8 +16,10 @@ typedef void shipped_mount_corrector(const struct unit_option *option, const cha
 void shipped_mounts_correct(const struct unit_file *file, const struct strlist *volumes,
                             shipped_mount_corrector *correct, void *data);
 
-/* Corrects the file itself in the same way, and also keeps its other mounts from changing the owner of their
- * source. */
+/* Puts those values into the file itself. */
+void shipped_mounts_protect(struct unit_file *file, const struct strlist *volumes);
+
+/* The same, and also keeps the file's other mounts from changing the owner of their source. */
 void shipped_mounts_keep_all_owners(struct unit_file *file);
 
 /* Whether the Device= of a .volume file is among the unit's files. Options=ro does not protect these, because

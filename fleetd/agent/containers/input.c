@@ -276,14 +276,6 @@ static void copy_option(struct unit_file *to, const struct input_request *reques
         unit_file_add(to, "Container", "EnvironmentFile", variables_file(request));
 }
 
-static void on_corrected(const struct unit_option *option, const char *line, void *data)
-{
-    struct unit_option *own = (struct unit_option *)option; /* It is of add_unit()'s copy. */
-
-    free(own->value);
-    own->value = xstrdup(line);
-}
-
 static void correct_mounts(struct unit_file *file, const struct input_request *request)
 {
     const struct quadlet *quadlet = request->requirements->quadlet;
@@ -294,7 +286,7 @@ static void correct_mounts(struct unit_file *file, const struct input_request *r
             strlist_take(&volumes, plain_name(&quadlet->companions[i]));
             strlist_take(&volumes, resource_name(&quadlet->companions[i], request->companions[i]));
         }
-    shipped_mounts_correct(file, &volumes, on_corrected, NULL);
+    shipped_mounts_protect(file, &volumes);
 }
 
 static void publish_private_ports(struct unit_file *file, const struct service_rules *rules,
