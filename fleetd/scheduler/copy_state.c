@@ -216,6 +216,13 @@ bool copy_is_current(const struct scheduler_report *report, const struct registr
     return copy_has_reached(report, generation) && !copy_lacks_restart(report, unit);
 }
 
+bool copy_refused_revision(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return copy_has_reached(report, unit->generation) && report->error[0] != '\0' &&
+           (copy_result(report) == JOB_RESULT_FAILED || copy_result(report) == JOB_RESULT_ERROR) &&
+           !streq(report->hash, unit->content->hash);
+}
+
 enum job_result copy_result(const struct scheduler_report *report)
 {
     return report != NULL ? report->parsed_result : JOB_RESULT_NONE;

@@ -91,6 +91,8 @@ bool copy_lacks_restart(const struct scheduler_report *report, const struct regi
 /* The machine has carried out the generation, and the unit's last restart. */
 bool copy_is_current(const struct scheduler_report *report, const struct registry_unit *unit,
                      uint64_t generation);
+/* The machine could not prepare or write the unit's revision. The copy is still of an earlier one, if any. */
+bool copy_refused_revision(const struct scheduler_report *report, const struct registry_unit *unit);
 /* The result of the last generation that the machine has carried out. */
 enum job_result copy_result(const struct scheduler_report *report);
 

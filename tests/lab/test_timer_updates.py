@@ -271,6 +271,21 @@ def test_runs_are_recorded_whatever_the_type(cluster: Cluster) -> None:
         assert status in (None, run["exitStatus"]), run
 
 
+@lab_test(tier="long", hosts=2, deadline_s=120)
+def test_a_failed_preparation_fails_the_start_beside_a_busy_timer(cluster: Cluster) -> None:
+    """The runs of the previous revision leave no pause, and none of them is interrupted or taken for the start."""
+    one, directory = begin(cluster, "busy")
+    write_service(one, directory, "busy", 1, "Type=oneshot\nExecStartPre=/bin/sleep 1.5", "RunOnce=yes")
+    write_timer(one, directory, "busy", OFTEN)
+    cluster.ctl(one, "apply", directory)
+    wait_log(one, "busy", 2)
+    write_service(one, directory, "busy", 2, fleet="RunOnce=yes\nExecPrepare=/bin/sh -c 'echo no input; exit 1'")
+    cluster.ctl(one, "apply", "--no-block", directory)
+    failed = cluster.ctl(one, "start", "busy.service", check=False)
+    assert failed.returncode == 1 and "no input" in failed.stdout + failed.stderr, failed
+    assert set(wait_log(one, "busy", len(log_of(one, "busy")) + 4)) == {"begin 1", "success 1"}
+
+
 @lab_test(tier="long", hosts=2, deadline_s=240)
 def test_runs_that_take_longer_than_the_period(cluster: Cluster) -> None:
     """Each is for the first time after the begin of the one before. A drain need not wait for a pause."""

@@ -32,13 +32,40 @@ bool scheduler_is_at_work(const struct scheduler *scheduler, const struct regist
     return copy_may_run(report) && (scheduler_is_job(unit) || copy_has_run(report));
 }
 
+bool scheduler_timer_keeps_job(const struct scheduler *scheduler, const struct registry_unit *job,
+                               const char *machine_id)
+{
+    const struct registry_unit *timer;
+
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_KEEP_RUNS)
+        return false;
+    REGISTRY_FOREACH (timer, scheduler->registry, INDEX_NAMING, job->name)
+        if (streq(timer->requirements->timer_starts ?: "", job->name) &&
+            timer->desired == UNIT_STATE_LAUNCHED && streq(timer->target, machine_id))
+            return true;
+    return false;
+}
+
+bool scheduler_fails_beside_timer(const struct scheduler *scheduler, const struct registry_unit *job)
+{
+    return copy_refused_revision(scheduler_report(scheduler, job->target, job->name), job) &&
+           scheduler_timer_keeps_job(scheduler, job, job->target);
+}
+
+bool scheduler_try_is_over(const struct scheduler *scheduler, const struct registry_unit *job)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, job->target, job->name);
+
+    return (copy_has_reached(report, job->generation) && copy_is_down(report)) ||
+           scheduler_fails_beside_timer(scheduler, job);
+}
+
 bool scheduler_cannot_start(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct scheduler_report *report =
         scheduler_is_job(unit) ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
 
-    return copy_has_reached(report, unit->generation) && copy_is_down(report) &&
-           copy_result(report) == JOB_RESULT_ERROR &&
+    return copy_result(report) == JOB_RESULT_ERROR && scheduler_try_is_over(scheduler, unit) &&
            (!streq(report->hash, unit->content->hash) || copy_is_masked(report));
 }
 

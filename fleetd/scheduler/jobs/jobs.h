@@ -10,6 +10,15 @@ bool scheduler_is_job(const struct registry_unit *unit);
 bool scheduler_is_job_running(const struct scheduler *scheduler, const struct registry_unit *unit);
 unsigned scheduler_tries(const struct scheduler *scheduler, const struct registry_unit *unit); /* In all. */
 
+/* Whether a timer starts the job on the machine, so that a run there goes on when the job finishes. */
+bool scheduler_timer_keeps_job(const struct scheduler *scheduler, const struct registry_unit *job,
+                               const char *machine_id);
+/* Whether the job's machine has refused its revision, and the timer goes on starting the previous one. Those
+ * runs say nothing about the present try, and may leave no pause. */
+bool scheduler_fails_beside_timer(const struct scheduler *scheduler, const struct registry_unit *job);
+/* Whether the job's machine has carried out the present try, and runs nothing that the leader waits for. */
+bool scheduler_try_is_over(const struct scheduler *scheduler, const struct registry_unit *job);
+
 /* Whether the command has not run because of the job's machine: that could not write the unit's file, or has
  * a unit or a mask of that name itself. The machine tries again by itself. */
 bool scheduler_cannot_start(const struct scheduler *scheduler, const struct registry_unit *unit);

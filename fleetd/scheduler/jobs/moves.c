@@ -113,19 +113,14 @@ static bool returns_to_timer(const struct scheduler *scheduler, const struct hos
                              const struct registry_unit *job)
 {
     const struct registry_run *last = registry_last_run(job);
-    const struct registry_unit *timer;
 
     if (!scheduler_is_job(job) || job->target[0] != '\0' || last == NULL ||
         !streq(last->machine_id, host->id) || job->runs.stop >= job->runs.launch ||
-        registry_level(scheduler->registry) < FEATURE_LEVEL_KEEP_RUNS)
+        !scheduler_timer_keeps_job(scheduler, job, host->id))
         return false;
-    REGISTRY_FOREACH (timer, scheduler->registry, INDEX_NAMING, job->name)
-        if (streq(timer->requirements->timer_starts ?: "", job->name) &&
-            timer->desired == UNIT_STATE_LAUNCHED && streq(timer->target, host->id))
-            return job->desired == UNIT_STATE_LOADED
-                       ? plan_find_change(scheduler_plan(scheduler), job->name) != NULL
-                       : job->runs.finished != RUN_NONE;
-    return false;
+    if (job->desired == UNIT_STATE_LOADED)
+        return plan_find_change(scheduler_plan(scheduler), job->name) != NULL;
+    return job->runs.finished != RUN_NONE;
 }
 
 bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host *host,

@@ -33,6 +33,16 @@ static char *last_run_text(const struct scheduler *scheduler, const struct host 
                      scheduler_hostname(scheduler, host->id), time);
 }
 
+static bool awaits_previous_run(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                const struct scheduler_report *report)
+{
+    if (!scheduler_is_at_work(scheduler, unit) || streq(report->hash, unit->content->hash))
+        return false;
+    return copy_is_behind(report, unit->generation) ||
+           (scheduler_is_job(unit) && unit->desired == UNIT_STATE_LAUNCHED &&
+            copy_refused_revision(report, unit) && !scheduler_try_is_over(scheduler, unit));
+}
+
 char *scheduler_job_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
@@ -46,15 +56,14 @@ char *scheduler_job_text(const struct scheduler *scheduler, const struct registr
         scheduler_keeps_job(scheduler, unit))
         return last_run_text(scheduler, host);
     report = host_report(host, unit->name);
-    if (scheduler_is_at_work(scheduler, unit) && copy_is_behind(report, unit->generation) &&
-        !streq(report->hash, unit->content->hash))
+    if (awaits_previous_run(scheduler, unit, report))
         return xasprintf(
             "waiting for the run of the previous revision on %s to end (to interrupt it: fleetctl "
             "stop %s)",
             scheduler_hostname(scheduler, host->id), unit->name);
     if (!scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED)
         return NULL;
-    if (copy_has_reached(report, unit->generation) && !copy_is_down(report))
+    if (copy_has_reached(report, unit->generation) && !scheduler_try_is_over(scheduler, unit))
         return xasprintf("failed on %s; systemd is restarting it there",
                          scheduler_hostname(scheduler, host->id)); /* Restart= */
     if (scheduler_cannot_start(scheduler, unit))

@@ -27,14 +27,12 @@ static void forget_try(struct scheduler *scheduler, struct job_try *next)
 
 bool scheduler_job_is_down(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct scheduler_report *report;
-
     if (unit == NULL || !scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED ||
-        unit->target[0] == '\0' || scheduler_machine_state(scheduler, unit->target) != MACHINE_READY ||
-        scheduler_has_open_run(scheduler, unit->name))
+        unit->target[0] == '\0' || scheduler_machine_state(scheduler, unit->target) != MACHINE_READY)
         return false;
-    report = scheduler_report(scheduler, unit->target, unit->name);
-    return copy_has_reached(report, unit->generation) && copy_is_down(report);
+    if (scheduler_has_open_run(scheduler, unit->name))
+        return scheduler_fails_beside_timer(scheduler, unit);
+    return scheduler_try_is_over(scheduler, unit);
 }
 
 /* It doubles with each run of this launch that has ended. */
@@ -60,8 +58,12 @@ static void add_try(struct scheduler *scheduler, const struct registry_unit *uni
     const struct registry_run *run = scheduler_run_of_try(unit);
     struct job_try *next = name_map_get(&scheduler->jobs->tries, unit->name);
 
-    if (next != NULL && next->generation == unit->generation && next->silent == (run == NULL))
+    if (next != NULL && next->generation == unit->generation && next->silent == (run == NULL)) {
+        /* A timer's runs would push this one out of the registry, and the try would fail a second time. */
+        if (run != NULL && !next->due && unit->runs.all - run->number >= RUNS_MAX / 2)
+            scheduler->jobs->tries_due_ms = next->due_ms = scheduler->now_ms;
         return;
+    }
     next = NAME_MAP_ENSURE(&scheduler->jobs->tries, unit->name, struct job_try);
     next->generation = unit->generation;
     next->due = false;

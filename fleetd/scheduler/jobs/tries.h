@@ -16,7 +16,7 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler);       /* When to call it again. */
 const struct name_set *scheduler_due_tries(const struct scheduler *scheduler); /* By job name. */
 
-/* Whether the job is down on its machine, and its end is not on its way into the registry. */
+/* Whether the job's try is over on its machine, and its end is not on its way into the registry. */
 bool scheduler_job_is_down(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* Whether the job waits for another try on its machine, and how long; 0: it is due. */
 bool scheduler_next_try(const struct scheduler *scheduler, const struct registry_unit *unit,

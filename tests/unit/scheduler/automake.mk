@@ -17,6 +17,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-digests \
 	tests/unit/scheduler/test-homes \
 	tests/unit/scheduler/test-hung \
+	tests/unit/scheduler/test-job-revisions \
 	tests/unit/scheduler/test-jobs \
 	tests/unit/scheduler/test-leases \
 	tests/unit/scheduler/test-mirror-days \

@@ -365,10 +365,9 @@ void fails_for_now(struct world *w, const char *name, const char *unit)
     send_report(w, m, item, false);
 }
 
-static void reports_run(struct world *w, const char *name, const char *unit, Fleet__RunResult result,
-                        const char *reason)
+static Fleet__UnitReport *run_report_new(const struct world *w, struct machine *m, const char *unit,
+                                         Fleet__RunResult result, const char *reason)
 {
-    struct machine *m = machine_of(w, name);
     const struct item *item = item_of(m, unit);
     const struct registry_unit *known = registry_unit(w->registry, unit);
     Fleet__UnitReport *report = report_new(item, false, m->shares_taken);
@@ -389,7 +388,15 @@ static void reports_run(struct world *w, const char *name, const char *unit, Fle
     report->ended_runs = NEW0(Fleet__Run *);
     report->ended_runs[0] = run;
     report->n_ended_runs = 1;
-    deliver_report(w, m, report);
+    return report;
+}
+
+static void reports_run(struct world *w, const char *name, const char *unit, Fleet__RunResult result,
+                        const char *reason)
+{
+    struct machine *m = machine_of(w, name);
+
+    deliver_report(w, m, run_report_new(w, m, unit, result, reason));
 }
 
 void reports_last_run(struct world *w, const char *name, const char *unit, Fleet__RunResult result)
@@ -482,6 +489,32 @@ void has_no_room(struct world *w, const char *name, const char *unit)
     item->error = "cannot write it: No space left on device";
     send_report(w, m, item, false);
     item->error = NULL;
+}
+
+void keeps_previous_run(struct world *w, const char *name, const char *unit, const char *result)
+{
+    struct machine *m = machine_of(w, name);
+    struct item *item = item_of(m, unit);
+
+    item->carried_out = item->wanted;
+    strcpy(item->active, "activating");
+    strcpy(item->result, result);
+    item->error = "it is not ready";
+    send_report(w, m, item, false);
+}
+
+void repeats_previous_run(struct world *w, const char *name, const char *unit)
+{
+    struct machine *m = machine_of(w, name);
+    const struct item *item = item_of(m, unit);
+    Fleet__UnitReport *report;
+
+    w->runs++;
+    report = run_report_new(w, m, unit, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED, "");
+    free(report->ended_runs[0]->hash);
+    report->ended_runs[0]->hash = xstrdup(item->hash);
+    report->ended_runs[0]->generation = item->asked;
+    deliver_report(w, m, report);
 }
 
 void is_stopped_by_its_lease(struct world *w, const char *name, const char *unit)

@@ -208,6 +208,10 @@ void start_fails(struct world *w, const char *name, const char *unit);
 void refuses(struct world *w, const char *name, const char *unit, const char *active);
 /* The machine cannot write the unit's file. */
 void has_no_room(struct world *w, const char *name, const char *unit);
+/* The machine gives up the new revision with this result, while a run of the previous one goes on. */
+void keeps_previous_run(struct world *w, const char *name, const char *unit, const char *result);
+/* That run succeeds, and a timer begins the next one at once. */
+void repeats_previous_run(struct world *w, const char *name, const char *unit);
 void is_stopped_by_its_lease(struct world *w, const char *name, const char *unit);
 void lets_go(struct world *w, const char *name, const char *unit);
 /* systemd has no resources to start the job, which the agent tells as an interrupted run. */
