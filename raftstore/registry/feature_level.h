@@ -184,6 +184,8 @@
 #define FEATURE_LEVEL_TRIMS 15u
 /* RollbackWithState= and restore points (restore_points/points.h). */
 #define FEATURE_LEVEL_POINTS 15u
+/* A job remembers its launch before a new revision (runs.h, 'edited_launch'). */
+#define FEATURE_LEVEL_EDITED_LAUNCHES 15u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -68,6 +68,9 @@ struct registry_runs {
     /* The registry's version when the unit got new content, or a user has started it. A run for an older
      * generation says nothing about this launch. */
     uint64_t launch;
+    /* The launch of a user's last start, if the job has got new content since, and had not finished; 0: none.
+     */
+    uint64_t edited_launch;
     /* The registry's version when a user last stopped the unit; 0: never. Other changes of a loaded unit
      * leave its present run alone. */
     uint64_t stop;

@@ -375,14 +375,19 @@ void registry_unit_finish(struct registry *registry, struct registry_unit *unit,
         registry_mirrors_note_success(registry, unit);
 }
 
-/* The unit has changed, and is to run: whatever ran before has not finished this. */
-static void unit_launch(struct registry *registry, struct registry_unit *unit)
+/* The unit has changed, and is to run: whatever ran before has not finished this. 'is_edit': it was launched
+ * already, and nobody has asked for another start. */
+static void unit_launch(struct registry *registry, struct registry_unit *unit, bool is_edit)
 {
     if (registry->level < FEATURE_LEVEL_JOBS)
         return; /* Older hosts do not note this. */
     unit->runs.finished = RUN_NONE;
     if (unit->desired != UNIT_STATE_LAUNCHED)
         return;
+    if (!is_edit || !unit->requirements->job.run_once || registry->level < FEATURE_LEVEL_EDITED_LAUNCHES)
+        unit->runs.edited_launch = 0;
+    else if (unit->runs.edited_launch == 0)
+        unit->runs.edited_launch = unit->runs.launch;
     unit->runs.launch = registry->version;
     registry_timer_start(unit, registry->wall_ms);
     unit->runs.failures = 0;
@@ -400,6 +405,8 @@ static bool is_stop(const struct registry *registry, const struct registry_unit 
 void registry_unit_change(struct registry *registry, const Fleet__UnitChange *change)
 {
     struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, change->name);
+    const bool is_edit =
+        unit != NULL && unit->desired == UNIT_STATE_LAUNCHED && !change->restart && !change->again;
     bool changed = false;
 
     if (unit != NULL)
@@ -447,7 +454,7 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
         return;
     registry_unit_touch(registry, unit);
     if (!change->keeps_result || unit->desired != UNIT_STATE_INACTIVE)
-        unit_launch(registry, unit);
+        unit_launch(registry, unit, is_edit);
 }
 
 /* Every machine that had an older content has now carried out this one, or has stopped the unit. */

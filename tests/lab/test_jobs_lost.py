@@ -40,6 +40,25 @@ def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     assert home.read("/root/job.runs") == "x\n"
 
 
+@lab_test(tier="slow", deadline_s=120, conf={"agent_ttl": "30s"})
+def test_a_success_counts_if_it_is_reported_after_a_change_of_fleets_options(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    leader = cluster.wait_leader()
+    home = next(host for host in cluster.hosts if host is not leader)
+    leader.write("/root/job.service", f"{UNIT}MachineID={home.machine_id}\n")
+    cluster.ctl(leader, "start", "--no-block", "/root/job.service")
+    wait_until(lambda: runners(cluster), 20, "the job to run")
+    home.cut()
+    home.write("/root/job.go", "")
+    wait_until(lambda: runners(cluster), 20, "the job to end", accept=lambda hosts: not hosts)
+    leader.write("/root/job.service", f"{UNIT}MachineID={home.machine_id}\nFailureLimitBurst=2\n")
+    cluster.ctl(leader, "apply", "--no-block", "/root/job.service")
+    home.mend()
+    wait_until(lambda: cluster.ctl(leader, "explain", "job.service").stdout, 60, "the job to be finished",
+               accept=lambda text: "succeeded on" in text)
+    assert home.read("/root/job.runs") == "x\n"
+
+
 @lab_test(tier="slow", deadline_s=120, conf={})
 def test_a_power_cut_of_the_majority_hides_no_run(cluster: Cluster) -> None:
     """The leader that had heard of the run is gone, and the machine knows nothing of it after its boot."""

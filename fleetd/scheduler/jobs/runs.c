@@ -18,6 +18,7 @@
 #include "fleetd/scheduler/machine_budget.h"
 #include "fleetd/scheduler/mirrors/migrations.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/contents.h"
 
 /* The estimated size that one RecordRuns command may have, and that of a run besides its texts. */
 #define COMMAND_BYTES (COMMAND_MAX / 2)
@@ -225,6 +226,26 @@ void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry
                     .generation = unit->generation,
                     .reason = (char *)reason,
                 });
+}
+
+bool scheduler_carry_over_success(struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_run *last = registry_last_run(unit);
+    const struct registry_content *content;
+    struct registry_run run;
+
+    if (unit->runs.edited_launch == 0 || last == NULL || last->result != RUN_SUCCEEDED ||
+        last->generation < unit->runs.edited_launch || !streq(last->machine_id, unit->target))
+        return false;
+    content = registry_find_content(scheduler->registry, unit, last->hash);
+    if (content == NULL ||
+        !registry_content_runs_alike(content, unit->content->text, unit->content->text_size))
+        return false;
+    run = *last;
+    run.hash = (char *)unit->content->hash;
+    run.generation = unit->generation;
+    add_run(scheduler, host_find(scheduler->hosts, unit->target), unit->name, &run);
+    return true;
 }
 
 /* Whether the job has ended elsewhere, by the late report of a machine that was given up, and the registry

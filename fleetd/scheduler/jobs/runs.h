@@ -32,6 +32,9 @@ void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const s
 /* The job is down on its machine, and the machine has told of no run. */
 void scheduler_add_unseen_run(struct scheduler *scheduler, const struct registry_unit *unit,
                               enum run_result result, const char *reason);
+/* The machine has started nothing for the job's new revision. Returns whether a success of an earlier one
+ * counts, which is then recorded again. */
+bool scheduler_carry_over_success(struct scheduler *scheduler, const struct registry_unit *unit);
 /* A machine opens a session again, and has just reported what it has. 'before' are its jobs that ran: those
  * whose runs have vanished were interrupted, by a reboot or by a stop that ended while fleetd was down. */
 void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, const struct running_job *before,

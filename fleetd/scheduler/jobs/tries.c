@@ -93,6 +93,8 @@ static void give_up_waiting(struct scheduler *scheduler, const struct registry_u
         : report->error[0] != '\0'   ? xstrdup(report->error)
                                      : xasprintf("systemd did not start it (%s)", report->result);
 
+    if (is_unknown && scheduler_carry_over_success(scheduler, unit))
+        return;
     scheduler_add_unseen_run(scheduler, unit, is_unknown || is_stopped ? RUN_INTERRUPTED : RUN_FAILED, why);
 }
 

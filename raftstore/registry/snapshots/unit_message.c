@@ -23,8 +23,9 @@
         F(file_replicas), F(wall_ms), F(changed_wall_ms), F(user), F(message), F(reason), F(stalled_ms),    \
         F(good), F(paused_for_needs), F(legacy), F(retried), F(deferred), F(paused_for_ports),              \
         F(release_id), F(ended_by_fault), F(url_stage)
-#define RUNS_FIELDS(F) \
-    F(finished_wall_ms), F(launch), F(stop), F(calendar_wall_ms), F(failures), F(first_start_wall_ms)
+#define RUNS_FIELDS(F)                                                                           \
+    F(finished_wall_ms), F(launch), F(edited_launch), F(stop), F(calendar_wall_ms), F(failures), \
+        F(first_start_wall_ms)
 #define TIMER_FIELDS(F) F(planned_wall_ms), F(triggered_wall_ms)
 
 _Static_assert((int)ROLLOUT_REPLACED == (int)FLEET__ROLLOUT_STATE__ROLLOUT_STATE_REPLACED,

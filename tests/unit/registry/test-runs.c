@@ -296,6 +296,29 @@ static void a_new_revision_is_no_stop(void **state)
     assert_int_equal(registry_unit(copy, JOB)->runs.stop, stop);
 }
 
+static void a_job_remembers_its_start_through_new_revisions(void **state)
+{
+    static const char *const texts[] = {
+        "[Service]\nType=oneshot\n[X-Fleet]\nRunOnce=yes\nFailureLimitBurst=2\n",
+        "[Service]\nType=oneshot\n[X-Fleet]\nRunOnce=yes\nFailureLimitBurst=3\n"};
+
+    for (unsigned level = FEATURE_LEVEL_EDITED_LAUNCHES - 1; level <= FEATURE_LEVEL_EDITED_LAUNCHES;
+         level++) {
+        _cleanup_(registry_freep) struct registry *registry = with_unit(JOB, level), *copy = NULL;
+        const uint64_t launch = registry_unit(registry, JOB)->runs.launch;
+
+        assert_true(launch > 0);
+        for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+            change(registry, JOB, texts[i], FLEET__DESIRED_STATE__DESIRED_LAUNCHED);
+        copy = through_snapshot(registry);
+        assert_int_equal(registry_unit(copy, JOB)->runs.edited_launch,
+                         level < FEATURE_LEVEL_EDITED_LAUNCHES ? 0 : launch);
+        change(registry, JOB, NULL, FLEET__DESIRED_STATE__DESIRED_LOADED);
+        change(registry, JOB, texts[0], FLEET__DESIRED_STATE__DESIRED_LAUNCHED);
+        assert_int_equal(registry_unit(registry, JOB)->runs.edited_launch, 0);
+    }
+}
+
 static void only_a_new_schedule_is_recorded(void **state)
 {
     _cleanup_(registry_freep) struct registry *registry = with_unit(TIMER, FEATURE_LEVEL), *copy = NULL;
@@ -352,6 +375,7 @@ int main(void)
         cmocka_unit_test(a_timer_forgets_an_interrupted_run),
         cmocka_unit_test(a_start_ends_the_wait_for_a_time_by_a_wrong_clock),
         cmocka_unit_test(a_new_revision_is_no_stop),
+        cmocka_unit_test(a_job_remembers_its_start_through_new_revisions),
         cmocka_unit_test(only_a_new_schedule_is_recorded),
         cmocka_unit_test(snapshots_have_the_latest_runs),
         cmocka_unit_test(older_hosts_reach_the_same_registry),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A job whose machine refuses its new revision while the previous one runs (docs/design/jobs.md). */
+/* A job that gets a new revision before the leader has the result of the previous one (docs/design/jobs.md).
+ */
 #include <config.h>
 
 #include <setjmp.h>
@@ -108,6 +109,49 @@ static void a_failed_preparation_waits_for_a_run_without_a_timer(void **state)
     world_done(&w);
 }
 
+/* A run has succeeded on "a". The leader hears of it after the job has got 'text', and "a" starts nothing. */
+static void succeeded_before(struct world *w, const char *text, bool is_started_again)
+{
+    three_machines(w);
+    w->hashes = true;
+    raise_level(w);
+    user_submits(w, "job.service", JOB("/bin/old"), LAUNCHED);
+    strcpy(item_of(machine_of(w, "a"), "job.service")->hash, job_of(w)->content->hash);
+    begins(w, "a", "job.service");
+    if (is_started_again)
+        user_submits(w, "job.service", JOB("/bin/old"), LOADED);
+    user_submits(w, "job.service", JOB("/bin/old") "FailureLimitBurst=3\n", LAUNCHED);
+    user_submits(w, "job.service", text, LAUNCHED);
+    repeats_previous_run(w, "a", "job.service");
+    reports(w, "a", "job.service", "inactive");
+    advance(w, JOB_SILENT_MS + JOB_SILENT_AGAIN_MS);
+}
+
+static void a_success_counts_for_a_revision_that_runs_alike(void **state)
+{
+    static const struct {
+        const char *text;
+        bool is_started_again;
+        enum run_result finished;
+    } cases[] = {
+        {JOB("/bin/old") "FailureLimitBurst=2\n", false, RUN_SUCCEEDED},
+        {JOB("/bin/old") "FailureLimitBurst=2\n", true, RUN_NONE},
+        {JOB("/bin/new"), false, RUN_NONE},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const bool counts = cases[i].finished == RUN_SUCCEEDED;
+        struct world w;
+
+        succeeded_before(&w, cases[i].text, cases[i].is_started_again);
+        assert_int_equal(job_of(&w)->runs.finished, cases[i].finished);
+        assert_int_equal(job_of(&w)->runs.count, counts ? 1 : 2);
+        assert_int_equal(registry_last_run(job_of(&w))->result, counts ? RUN_SUCCEEDED : RUN_INTERRUPTED);
+        assert_string_equal(registry_last_run(job_of(&w))->hash, job_of(&w)->content->hash);
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +159,7 @@ int main(void)
         cmocka_unit_test(a_busy_timer_does_not_put_off_the_next_try),
         cmocka_unit_test(a_full_disk_costs_no_try_beside_a_busy_timer),
         cmocka_unit_test(a_failed_preparation_waits_for_a_run_without_a_timer),
+        cmocka_unit_test(a_success_counts_for_a_revision_that_runs_alike),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,7 +210,7 @@ void refuses(struct world *w, const char *name, const char *unit, const char *ac
 void has_no_room(struct world *w, const char *name, const char *unit);
 /* The machine gives up the new revision with this result, while a run of the previous one goes on. */
 void keeps_previous_run(struct world *w, const char *name, const char *unit, const char *result);
-/* That run succeeds, and a timer begins the next one at once. */
+/* A run of the previous revision has succeeded. The states stay, as if a timer had begun the next one. */
 void repeats_previous_run(struct world *w, const char *name, const char *unit);
 void is_stopped_by_its_lease(struct world *w, const char *name, const char *unit);
 void lets_go(struct world *w, const char *name, const char *unit);
