@@ -106,6 +106,15 @@ static bool has_twin(const char *unit)
            registry_unit(sim_truth(), app->other_name ?: "") != NULL;
 }
 
+/* A move to the machine that has the data gives nothing up. */
+static bool moves_in_place(const struct registry_event *event)
+{
+    const struct datum *datum = datum_of(event->unit);
+
+    return datum != NULL && datum->host != NULL && streq(datum->host->machine_id, event->machine_id) &&
+           !has_twin(event->unit);
+}
+
 void swarm_data_committed(void)
 {
     const struct registry_event *event;
@@ -115,7 +124,8 @@ void swarm_data_committed(void)
 
     event_reader_init(&reader, sim_truth(), data.event_number);
     while ((event = event_reader_next(&reader)) != NULL)
-        if (event->kind == EVENT_MOVED || event->kind == EVENT_FAILED_OVER || event->kind == EVENT_CLEANED)
+        if ((event->kind == EVENT_MOVED && !moves_in_place(event)) || event->kind == EVENT_FAILED_OVER ||
+            event->kind == EVENT_CLEANED)
             give_up(event->unit,
                     event->kind != EVENT_CLEANED && has_twin(event->unit) ? UINT64_MAX : sim_truth_version());
     data.event_number = registry_last_event_number(sim_truth());
