@@ -331,7 +331,7 @@ static void remove_from_share(struct scheduler *scheduler, struct host *host, co
     if (wanted_generation(scheduler, host, unit) == 0) {
         if (begin_wait(scheduler, host, name, scheduler_wait_to_stop(scheduler, host, name)))
             return;
-        scheduler_end_need(scheduler, name);
+        scheduler_end_need(scheduler, host, name);
         host_unassign(host, name);
         strlist_add(&share->removed, name);
     } else if (keeps_old_copy(scheduler, host, unit)) {
@@ -350,7 +350,7 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
     if (generation == 0 || host_is_assigned(host, unit->name, generation) ||
         begin_wait(scheduler, host, unit->name, scheduler_wait_to_assign(scheduler, host, unit)))
         return;
-    scheduler_end_need(scheduler, unit->name);
+    scheduler_end_need(scheduler, host, unit->name);
     scheduler_wanted_part(scheduler, host->id, unit, &part);
     host_assign(host, unit->name, part.requirements, generation);
     if (keeps_old_copy(scheduler, host, unit))

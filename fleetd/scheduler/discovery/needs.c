@@ -301,14 +301,14 @@ static bool still_runs(const struct scheduler *scheduler, const char *unit)
     return false;
 }
 
-const char *scheduler_awaited_client(const struct scheduler *scheduler, const struct host *host,
-                                     const char *name)
+/* A unit that is to stop before the host's copy of this one; NULL: none. */
+static const char *find_client(const struct scheduler *scheduler, const struct host *host,
+                               const struct service_unit *unit)
 {
-    const struct service_unit *unit = service_unit_find(scheduler, name);
-    const struct scheduler_report *report = host_report(host, name);
+    const struct scheduler_report *report = host_report(host, unit->name);
 
-    if (unit == NULL || unit->announce_count == 0 || !copy_is_launched(report) || copy_is_down(report) ||
-        !is_to_stop(scheduler, name) || is_over(scheduler, unit, NEEDS_STOP_MS))
+    if (unit->announce_count == 0 || !copy_is_launched(report) || copy_is_down(report) ||
+        !is_to_stop(scheduler, unit->name))
         return NULL;
     for (size_t i = 0; i < unit->announce_count; i++)
         for (const struct service_link *need = unit->announces[i].service->needers; need != NULL;
@@ -317,6 +317,30 @@ const char *scheduler_awaited_client(const struct scheduler *scheduler, const st
                 still_runs(scheduler, need->unit->name))
                 return need->unit->name;
     return NULL;
+}
+
+const char *scheduler_awaited_client(const struct scheduler *scheduler, const struct host *host,
+                                     const char *name)
+{
+    const struct service_unit *unit = service_unit_find(scheduler, name);
+
+    return unit == NULL || is_over(scheduler, unit, NEEDS_STOP_MS) ? NULL
+                                                                   : find_client(scheduler, host, unit);
+}
+
+/* Whether another host than 'except' has not been told to stop the unit, and has a client to wait for. */
+static bool stop_waits_elsewhere(const struct scheduler *scheduler, const struct host *except,
+                                 const struct service_unit *unit)
+{
+    const struct registry_unit *known = registry_unit(scheduler->registry, unit->name);
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
+
+    HOST_FOREACH (host, holders)
+        if (host != except && host_is_assigned(host, unit->name, 0) &&
+            (known == NULL || !host_is_assigned(host, unit->name, known->generation)) &&
+            find_client(scheduler, host, unit) != NULL)
+            return true;
+    return false;
 }
 
 /* ---- who waits ---- */
@@ -335,16 +359,18 @@ void scheduler_begin_need(struct scheduler *scheduler, const char *name)
             earlier_ms(scheduler->services->needs_due_ms, unit->waits_since_ms + limit_ms);
 }
 
-void scheduler_end_need(struct scheduler *scheduler, const char *name)
+/* The machines of a unit share one time limit, and are marked together. So the last one ends the wait. */
+void scheduler_end_need(struct scheduler *scheduler, const struct host *host, const char *name)
 {
     struct service_unit *unit = service_unit_find(scheduler, name);
     const struct registry_unit *known = registry_unit(scheduler->registry, name);
     _cleanup_(strlist_done) struct strlist missing = {0};
 
-    /* The machines of a global unit share one time limit. */
-    if (unit != NULL && known != NULL && known->requirements->global && !is_to_stop(scheduler, name))
+    if (unit == NULL || unit->waits_since_ms == 0 || stop_waits_elsewhere(scheduler, host, unit))
+        return;
+    if (!is_to_stop(scheduler, name) && known->requirements->global)
         scheduler_add_missing_services(scheduler, known->requirements, 0, &missing);
-    if (unit != NULL && missing.count == 0)
+    if (missing.count == 0)
         unit->waits_since_ms = 0;
 }
 
@@ -376,7 +402,7 @@ static void note_unit(struct scheduler *scheduler, struct service_unit *unit)
         unit->has_run = true;
     }
     if (known != NULL && known->requirements->global && !is_to_stop(scheduler, unit->name))
-        scheduler_end_need(scheduler, unit->name);
+        scheduler_end_need(scheduler, NULL, unit->name);
     if (unit->destroyed && !is_anywhere(scheduler, unit->name))
         service_forget_unit(scheduler, unit);
 }

@@ -42,9 +42,9 @@ void scheduler_mark_awaited(struct scheduler *scheduler, const struct registry_u
 const char *scheduler_awaited_client(const struct scheduler *scheduler, const struct host *host,
                                      const char *unit);
 
-/* Called if the unit waits for one of these, and if it does not. */
+/* Called if the unit waits for one of these, and if it does not on 'host', which may be NULL. */
 void scheduler_begin_need(struct scheduler *scheduler, const char *unit);
-void scheduler_end_need(struct scheduler *scheduler, const char *unit);
+void scheduler_end_need(struct scheduler *scheduler, const struct host *host, const char *unit);
 
 /* What the marked units have to do with the order of others. Called before the shares are updated. */
 void scheduler_note_needs(struct scheduler *scheduler);

@@ -16,7 +16,7 @@
 #include "fleetd/scheduler/discovery/withdrawal.h"
 #include "raftstore/registry/addresses.h"
 #include "tests/unit/support/rollout-world.h"
-#include "tests/unit/support/scheduler-world.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 
 #define SITE      PLAIN "[X-Fleet]\nAnnounce=80\n"
 #define SITE_ON_A SITE "MachineID=aaaaaaaa\n"
@@ -432,6 +432,48 @@ static void test_what_is_needed_stops_last(void **state)
     world_done(&w);
 }
 
+static bool is_told_to_stop(struct world *w, const char *machine, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(w->registry, name);
+    const struct host *host = host_find(w->scheduler->hosts, machine_of(w, machine)->id);
+
+    return unit != NULL ? host_is_assigned(host, name, unit->generation) : !host_is_assigned(host, name, 0);
+}
+
+/* Its copy on "c" is down, and so waits for nothing. */
+static void test_all_copies_of_a_global_unit_stop_after_their_client(void **state)
+{
+    static const struct {
+        bool is_destroyed, client_stops;
+    } cases[] = {{true, true}, {true, false}, {false, true}, {false, false}};
+    static const char db[] = PLAIN "[X-Fleet]\nAnnounce=5432\nGlobal=true\n";
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world w;
+
+        three_machines(&w);
+        user_submits(&w, "db.service", db, LAUNCHED);
+        reports(&w, "a", "db.service", "active");
+        reports(&w, "b", "db.service", "active");
+        reports(&w, "c", "db.service", "inactive");
+        user_submits(&w, "shop.service", SHOP, LAUNCHED);
+        reports(&w, "b", "shop.service", "active");
+        user_destroys(&w, "shop.service");
+        if (cases[i].is_destroyed)
+            user_destroys(&w, "db.service");
+        else
+            user_submits(&w, "db.service", db, LOADED);
+        assert_true(is_told_to_stop(&w, "c", "db.service"));
+        assert_false(is_told_to_stop(&w, "a", "db.service") || is_told_to_stop(&w, "b", "db.service"));
+        if (cases[i].client_stops)
+            reports(&w, "b", "shop.service", "inactive");
+        else
+            advance(&w, NEEDS_STOP_MS);
+        assert_true(is_told_to_stop(&w, "a", "db.service") && is_told_to_stop(&w, "b", "db.service"));
+        world_done(&w);
+    }
+}
+
 static void test_an_optional_need_orders_nothing(void **state)
 {
     struct world w;
@@ -578,6 +620,7 @@ int main(void)
         cmocka_unit_test(test_a_loaded_unit_does_not_wait),
         cmocka_unit_test(test_a_move_waits_for_a_while),
         cmocka_unit_test(test_what_is_needed_stops_last),
+        cmocka_unit_test(test_all_copies_of_a_global_unit_stop_after_their_client),
         cmocka_unit_test(test_an_optional_need_orders_nothing),
         cmocka_unit_test(test_a_stop_waits_for_nobody_who_stays),
         cmocka_unit_test(test_a_unit_needs_the_name_of_a_port),
