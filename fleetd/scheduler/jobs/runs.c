@@ -194,10 +194,12 @@ static void take_run(struct scheduler *scheduler, struct host *host, const char 
         return; /* It could not be noted. */
     if (counts && (unit->requirements->global || (!is_recorded && scheduler_is_job(unit))))
         keep_last_run(host, name, &run);
-    if (!counts || unit->requirements->global || !is_recorded || is_known(unit, &run))
+    if (!counts || unit->requirements->global || !is_recorded || is_known(unit, &run)) {
         note(out, host->id, run.invocation);
-    else
-        add_run(scheduler, host, name, &run);
+        return;
+    }
+    add_run(scheduler, host, name, &run);
+    scheduler_take_timer_of_run(scheduler, name, &run);
 }
 
 void scheduler_take_runs(struct scheduler *scheduler, struct host *host, const struct checked_report *report,

@@ -23,21 +23,60 @@ static bool is_stamp(const struct registry_unit *unit, const struct registry_tim
             ms == unit->runs.first_start_wall_ms || ms == unit->runs.calendar_wall_ms);
 }
 
+static void add_trigger(struct scheduler *scheduler, const struct registry_unit *timer,
+                        struct registry_timer run)
+{
+    struct registry_timer *open =
+        NAME_MAP_ENSURE(&scheduler->jobs->open_timers, timer->name, struct registry_timer);
+
+    if (run.planned_wall_ms > open->planned_wall_ms)
+        *open = run;
+}
+
+/* The only timer that starts the service; NULL: it has none, or several. */
+static const struct registry_unit *only_timer(const struct registry *registry, const char *service)
+{
+    const struct registry_unit *timer, *found = NULL;
+
+    REGISTRY_FOREACH (timer, registry, INDEX_NAMING, service) {
+        if (!streq(timer->requirements->timer_starts ?: "", service))
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = timer;
+    }
+    return found;
+}
+
+void scheduler_take_timer_of_run(struct scheduler *scheduler, const char *service,
+                                 const struct registry_run *run)
+{
+    const struct registry_timer trigger = {run->planned_wall_ms,
+                                           later_ms(run->planned_wall_ms, run->begin_wall_ms)};
+    const struct registry_unit *timer =
+        trigger.planned_wall_ms != 0 ? only_timer(scheduler->registry, service) : NULL;
+
+    if (timer == NULL || timer->requirements->global || run->result == RUN_INTERRUPTED ||
+        trigger.triggered_wall_ms > scheduler_wall_ms(scheduler) + TIMER_AHEAD_MS)
+        return;
+    /* A trigger that the timer has forgotten, to repeat its run, is no news. */
+    if (trigger.planned_wall_ms > registry_extras(timer)->timer.planned_wall_ms &&
+        trigger.planned_wall_ms != registry_extras(timer)->timer_before.planned_wall_ms)
+        add_trigger(scheduler, timer, trigger);
+}
+
 void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, checked_report_unit(report));
     const Fleet__TimerReport *message = checked_report_timer(report);
-    struct registry_timer run, *open;
+    struct registry_timer run;
 
     if (message == NULL || !str_has_suffix(unit->name, ".timer") ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
     run = (struct registry_timer){message->planned_wall_ms, message->triggered_wall_ms};
-    if (!registry_timer_is_new(unit, &run) || is_stamp(unit, &run))
-        return;
-    open = NAME_MAP_ENSURE(&scheduler->jobs->open_timers, unit->name, struct registry_timer);
-    if (run.planned_wall_ms > open->planned_wall_ms)
-        *open = run;
+    if (registry_timer_is_new(unit, &run) && !is_stamp(unit, &run))
+        add_trigger(scheduler, unit, run);
 }
 
 void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body)

@@ -7,6 +7,10 @@
 
 /* Takes the timer's last run from a report. */
 void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report);
+/* A run proves its trigger, too. The timer's own report of it may have gone to a leader that was deposed, and
+ * the timer may have left the machine since. */
+void scheduler_take_timer_of_run(struct scheduler *scheduler, const char *service,
+                                 const struct registry_run *run);
 
 /* Adds what the registry does not have to the command. */
 void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body);

@@ -131,6 +131,34 @@ static void a_lost_job_is_repeated(void **state)
     world_done(&w);
 }
 
+static void a_run_proves_a_trigger_that_was_not_reported(void **state)
+{
+    static const struct {
+        unsigned hour;
+        Fleet__RunResult result;
+        bool has_second_timer;
+        unsigned remembered;
+    } cases[] = {
+        {3, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED, false, 3},
+        {3, FLEET__RUN_RESULT__RUN_RESULT_FAILED, false, 3},
+        {3, FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED, false, 2},
+        {3, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED, true, 2},
+        {9, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED, false, 2}, /* The machine's clock is wrong. */
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world w;
+
+        running(&w, PLAIN_JOB);
+        succeeds(&w, "a", 2);
+        if (cases[i].has_second_timer)
+            user_submits(&w, "other.timer", "[Timer]\nOnCalendar=daily\nUnit=job.service\n", LAUNCHED);
+        ends(&w, "a", cases[i].hour, cases[i].result);
+        assert_int_equal(remembered(&w), cases[i].remembered * HOUR);
+        world_done(&w);
+    }
+}
+
 static void a_run_in_the_future_hides_no_lost_job(void **state)
 {
     struct world w;
@@ -533,6 +561,7 @@ int main(void)
         cmocka_unit_test(a_second_move_interrupts_no_last_run),
         cmocka_unit_test(a_last_run_on_a_lost_machine_is_repeated),
         cmocka_unit_test(a_later_interruption_undoes_no_result),
+        cmocka_unit_test(a_run_proves_a_trigger_that_was_not_reported),
         cmocka_unit_test(a_run_in_the_future_hides_no_lost_job),
         cmocka_unit_test(a_job_that_has_ended_is_not),
         cmocka_unit_test(a_service_that_is_no_job_is_not),
