@@ -281,6 +281,17 @@ void facts_bind_lost(const struct registry *registry, const struct registry_unit
     facts->pinned = streq(facts->bound_to, unit->target);
 }
 
+/* A unit that has become sticky during a handover gets its home only at the end of that. It may write data
+ * before, so a drain does not take it away. */
+static bool awaits_home(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit->target[0] != '\0' && registry_in_handover(unit) &&
+           registry_is_sticky(scheduler->registry, unit->requirements) &&
+           scheduler_is_drained(scheduler, unit) &&
+           scheduler_machine_state(scheduler, unit->target) != MACHINE_LOST &&
+           scheduler_avoids(scheduler, unit, unit->target) == NULL;
+}
+
 /* A unit stays placed on its home while that is lost or drained. One that has run apart from its data prefers
  * that home in a drain. */
 static void bind_to_home(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -290,6 +301,8 @@ static void bind_to_home(const struct scheduler *scheduler, const struct registr
 
     facts->bound_to = home != NULL ? home->machine_id : NULL;
     facts->pinned = facts->pinned || (home != NULL && streq(home->machine_id, unit->target));
+    if (home == NULL && awaits_home(scheduler, unit))
+        facts->bound_to = unit->target;
     if (unit->target[0] != '\0' && scheduler_machine_state(scheduler, unit->target) == MACHINE_LOST)
         facts_bind_lost(scheduler->registry, unit, facts);
     if (facts->bound_to != NULL || facts->home != NULL ||

@@ -129,6 +129,26 @@ static void test_move_is_the_way_out_when_the_home_is_gone(void **state)
     }
 }
 
+static void test_a_unit_that_becomes_sticky_in_a_handover_stays(void **state)
+{
+    struct world w;
+
+    begin(&w, STATEFUL "[X-Fleet]\nSticky=no\n");
+    becomes(&w, "a", DRAINING);
+    user_submits(&w, DB, STICKY, LAUNCHED);
+    assert_string_equal(placed_on(&w, DB), "b");
+    assert_true(registry_in_handover(registry_unit(w.registry, DB)));
+    begins(&w, "b", DB);
+    becomes(&w, "b", DRAINING);
+    reports(&w, "b", DB, "active");
+    advance(&w, 10 * TTL_MS);
+    assert_string_equal(placed_on(&w, DB), "b");
+    lets_go(&w, "a", DB);
+    advance(&w, TTL_MS);
+    assert_string_equal(registry_recorded_home(w.registry, DB)->machine_id, machine_of(&w, "b")->id);
+    world_done(&w);
+}
+
 static void test_a_move_stops_it_first(void **state)
 {
     struct world w;
@@ -1308,6 +1328,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_waits_for_its_lost_home),
         cmocka_unit_test(test_move_is_the_way_out_when_the_home_is_gone),
+        cmocka_unit_test(test_a_unit_that_becomes_sticky_in_a_handover_stays),
         cmocka_unit_test(test_a_move_stops_it_first),
         cmocka_unit_test(test_a_drain_and_a_shutdown_leave_it),
         cmocka_unit_test(test_rebalance_leaves_it),
