@@ -403,10 +403,25 @@ static void check_given_up(struct scheduler *scheduler, const struct registry_un
         avoid(scheduler, unit, failing, out);
 }
 
+static bool is_unable_anywhere(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    for (const struct failing *failing = scheduler_failures(scheduler, unit->name); failing != NULL;
+         failing = failing->next)
+        if (failing->avoided && failing->other != NULL)
+            return true;
+    return false;
+}
+
 /* The time of the record's present state is over. Returns true if the record is to be forgotten, and
  * otherwise puts it into its next state. */
 static bool end_period(struct scheduler *scheduler, const struct registry_unit *unit, struct failing *failing)
 {
+    /* A unit that tries one machine after the other may need longer for a round than a record lasts. Its
+     * pauses must still grow. */
+    if (!failing->avoided && failing->other != NULL && is_unable_anywhere(scheduler, unit)) {
+        prolong(scheduler, failing, failing->avoid_ms);
+        return false;
+    }
     if (!failing->avoided)
         return true;
     if (failing->peer != NULL || lies_failed(scheduler, unit, failing)) {

@@ -460,6 +460,29 @@ static void a_unit_that_runs_nowhere_tries_each_machine_once(void **state)
     world_done(&w);
 }
 
+static void the_pauses_grow_even_if_a_round_outlasts_them(void **state)
+{
+    char machine[2] = "a";
+    unsigned moves = 0;
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, UNIT, PLAIN PREPARES "FailureLimitIntervalSec=10s\n", LAUNCHED);
+    for (unsigned second = 0; second < 3600; second += 9) { /* Each preparation takes that long. */
+        advance(&w, 9000);
+        if (streq(placed_on(&w, UNIT), machine))
+            has_no_room(&w, machine, UNIT);
+        if (streq(placed_on(&w, UNIT), machine))
+            continue;
+        lets_go(&w, machine, UNIT);
+        machine[0] = placed_on(&w, UNIT)[0];
+        moves++;
+    }
+    assert_in_range(moves, 6, 40);
+    world_done(&w);
+}
+
 static void a_later_unit_does_not_move_its_running_peer(void **state)
 {
     struct world w;
@@ -549,6 +572,7 @@ int main(void)
         cmocka_unit_test(a_group_leaves_a_machine_that_cannot_prepare_a_member),
         cmocka_unit_test(a_handover_names_the_failure_that_holds_it_back),
         cmocka_unit_test(a_unit_that_runs_nowhere_tries_each_machine_once),
+        cmocka_unit_test(the_pauses_grow_even_if_a_round_outlasts_them),
         cmocka_unit_test(a_later_unit_does_not_move_its_running_peer),
         cmocka_unit_test(a_late_failure_does_not_move_a_running_peer),
         cmocka_unit_test(start_first_keeps_the_spread),
