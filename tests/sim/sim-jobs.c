@@ -154,6 +154,14 @@ static bool is_copy(const struct sim_host *host, const struct sim_host *other)
     return host != other && sim_original_index(host) == sim_original_index(other);
 }
 
+/* Whether the other success is of a host that was lost, and a new revision has come since. That success does
+ * not finish the job, so nothing stops the second copy. */
+static bool has_outlived_launch(const struct history *history, uint64_t launch)
+{
+    return launch != history->launch &&
+           laws.hosts[sim_original_index(&sim.hosts[history->done_index])].lost_ms > 0;
+}
+
 void sim_law_job_succeeded(const struct sim_host *host, const struct sim_unit *unit)
 {
     struct history *history = sim_history_of(unit->name);
@@ -162,7 +170,8 @@ void sim_law_job_succeeded(const struct sim_host *host, const struct sim_unit *u
     if (launch == 0 || unit->triggered_for_wall_ms != 0)
         return;
     if (history->done_launch == launch && !is_copy(host, &sim.hosts[history->done_index]) &&
-        !was_given_up(host, history) && !was_given_up(&sim.hosts[history->done_index], history))
+        !has_outlived_launch(history, launch) && !was_given_up(host, history) &&
+        !was_given_up(&sim.hosts[history->done_index], history))
         sim_fail("law 14: %s succeeds on %s, and has succeeded on %s", unit->name, host->name,
                  sim.hosts[history->done_index].name);
     /* A full disk may have no room for the note, or has had none for the drop-in that writes it. If fleetd is

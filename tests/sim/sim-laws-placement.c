@@ -422,8 +422,10 @@ void sim_check_new_place(const Fleet__Placement *placement, const Fleet__Schedul
         sim_fail("law 7: %s and %s are placed together", unit->name, other->name);
     if (!placement->falls_back) /* The old copy runs there already, and moves on from there. */
         check_peers(unit, placement, schedule);
-    /* Nor does it need a value there: law 29 checks that it gets none. */
-    if (placement->falls_back && !may_get_credentials(unit->requirements, host))
+    /* Nor does it need a value there: law 29 checks that it gets none. The metadata may have changed since
+     * that copy was placed. */
+    if (placement->falls_back &&
+        (!may_get_credentials(unit->requirements, host) || laws.metadata_version > 0))
         return;
     if (!sim_machine_matches(unit->requirements, host) && laws.metadata_version < placement->if_generation &&
         laws.hosts[host->index].removed_version < placement->if_generation)

@@ -211,6 +211,9 @@ static bool may_be_apart(const char *unit, const struct sim_host *host, const st
         return true;
     if (!writes(unit) && datum->is_forgotten)
         return true;
+    /* A reader that has run without the data only prefers its machine, which a fault may have taken. */
+    if (!writes(unit) && was_apart(unit, placed, datum) && !swarm_is_quiet_since(0))
+        return true;
     return (registry_unit(sim_truth(), datum->writer) != NULL ||
             (!writes(unit) &&
              (registry_unit(sim_truth(), app->name) != NULL || was_apart(unit, placed, datum))) ||
