@@ -214,14 +214,18 @@ static bool is_kept_with(const struct sim_host *host, const struct sim_unit *pro
 }
 
 /* A restart that has stopped the unit ends with the file that it has written. Meanwhile, a further change may
- * have made the unit a kept copy, with the generation that it had before that restart. */
+ * have made the unit a kept copy, with the generation that it had before that restart. After a reboot, only
+ * the registry knows of that file. */
 static bool ends_later_restart(const struct history *history, ssize_t i, const struct sim_host *host,
                                const struct sim_unit *process)
 {
     const struct registry_unit *unit = registry_unit(laws.truth, process->name);
+    const struct registry_copy *kept = unit != NULL ? registry_previous_on(unit, host->machine_id) : NULL;
 
-    if (unit == NULL || registry_previous_on(unit, host->machine_id) == NULL ||
-        !agent_find(host->agent, process->name)->record.halfway)
+    if (kept == NULL)
+        return false;
+    if (!agent_find(host->agent, process->name)->record.halfway &&
+        (kept->content == NULL || !streq(kept->content->hash, process->hash)))
         return false;
     for (size_t later = (size_t)i + 1; later < history->count; later++)
         if (sim_version_wants(&history->versions[later], host) &&

@@ -15,8 +15,8 @@ static bool is_restart_open(const struct registry_unit *unit, const struct sim_h
     const struct registry_unit *template = registry_unit(sim_truth(), swarm_app_of(unit->name)->name);
     const struct sim_host *target = sim_host_by_id(unit->target);
 
-    if (registry_in_handover(unit) && target != NULL && target != host &&
-        sim_text_fails_on(target, unit->content->text))
+    if (registry_in_handover(unit) && target != host &&
+        (target == NULL || sim_text_fails_on(target, unit->content->text)))
         return true; /* With UpdateOnFailure=continue, the rollout ends and names the instance as failed. */
     return registry_rollout(unit) != NULL || (template != NULL && registry_rollout(template) != NULL) ||
            sim_cannot_prepare(unit->requirements, host) || sim_awaits_preparation(unit);
