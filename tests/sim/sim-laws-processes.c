@@ -119,9 +119,9 @@ static bool may_be_two(const struct sim_host *host, const struct sim_unit *unit,
     if (unit->leased && twin->leased)
         return (twin->doubled_by == host && unit->has_doubled) || stood_still(host) || stood_still(other) ||
                twin->has_overslept;
-    /* The other process began with "keep". A process that runs already may get the new option in a restart
-     * (docs/design/leases.md). */
-    if (unit->leased && unit->job != SIM_JOB_RESTART && !is_confirmed(other))
+    /* The other process began with "keep". A copy that was started with "keep" too may get the new option, in
+     * a restart or after a failure (docs/design/leases.md). */
+    if (unit->leased && unit->job != SIM_JOB_RESTART && !unit->began_with_keep && !is_confirmed(other))
         return is_handed_over(twin, host, other);
     /* A copy on a host that was lost may get the new content when the host is back: it is restarted. */
     if (unit->job == SIM_JOB_RESTART && laws.hosts[sim_original_index(host)].lost_ms > 0)
@@ -282,6 +282,7 @@ void sim_law_starting(struct sim_host *host, struct sim_unit *unit)
     unit->turned_away = false;
     unit->has_error = streq(local->record.result, "error");
     note_copy(host);
+    unit->began_with_keep = unit->began_with_keep || (unit->text != NULL && !sim_text_stops(unit->text));
     unit->generation = local->job.generation;
     i = sim_history_index(history, unit->generation);
     /* A timer is stopped before its file is written. Without a leader, the next fleetd starts the old one. */

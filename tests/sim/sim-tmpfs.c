@@ -198,7 +198,7 @@ int agent_files_remove(int fd, const char *name, struct err *err)
     free(TAKE_PTR(unit->text));
     unit->hash[0] = '\0';
     unit->stamp++;
-    unit->has_doubled = false;
+    unit->has_doubled = unit->began_with_keep = false;
     return 0;
 }
 

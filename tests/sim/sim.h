@@ -282,6 +282,7 @@ struct sim_unit {
     /* Where a revision with "keep" has begun beside that process; NULL: nowhere. */
     const struct sim_host *doubled_by;
     bool has_doubled;          /* This host has begun such a revision, and has not removed the unit since. */
+    bool began_with_keep;      /* fleetd has started it with "keep", and has not removed it since. */
     bool starts_leased;        /* The text had OnDisconnect=stop when systemd began the last start. */
     bool waits;                /* Its job waits for the keeper. */
     uint64_t kill_ms;          /* systemd kills the process then; 0: it does not. */
