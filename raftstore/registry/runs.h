@@ -68,8 +68,8 @@ struct registry_runs {
     /* The registry's version when the unit got new content, or a user has started it. A run for an older
      * generation says nothing about this launch. */
     uint64_t launch;
-    /* The launch of a user's last start, if the job has got new content since, and had not finished; 0: none.
-     */
+    /* The registry's version when a user last started the job. It is set only if a new revision has replaced
+     * that launch before the job finished; otherwise it is 0. */
     uint64_t edited_launch;
     /* The registry's version when a user last stopped the unit; 0: never. Other changes of a loaded unit
      * leave its present run alone. */
